@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { moveClock, parseClockState, CLOCK_RATE_MAX, virtualNowMs } from "../lib/shared/clock.ts";
 import { lockOwner } from "../lib/shared/file-lock.ts";
-import { CliError, runCommand } from "./support/cli.mjs";
+import { CliError, runCommand } from "./support/cli.ts";
 import { requireDataOwner } from "./stack/data-dir.ts";
 import { clockFile, replaceClock } from "./stack/test-clock.ts";
 

@@ -7,7 +7,7 @@ import { createProbe } from "../lib/doctor/probe.ts";
 import { skipped, type DoctorStep, stepText, summarize } from "../lib/doctor/report.ts";
 import { runDoctor } from "../lib/doctor/run.ts";
 import { isLocalOnly } from "../lib/doctor/variables.ts";
-import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
+import { type Parsed, runCommand, usageError } from "./support/cli.ts";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { ENV_SECRET_SOURCE } from "./stack/secrets.ts";
 import { readMeteredFeatures, runDeploymentChecks } from "./support/deployment-doctor.ts";

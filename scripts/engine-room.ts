@@ -2,8 +2,8 @@
 // inbox, on a temporary database. Exits with 1 unless the inbox ends with the Pro plan and 500 credits.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError, type Parsed, runCommand } from "./support/cli.mjs";
-import { formatTable } from "./support/progress.mjs";
+import { CliError, type Parsed, runCommand } from "./support/cli.ts";
+import { formatTable } from "./support/progress.ts";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {

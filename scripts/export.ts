@@ -16,7 +16,7 @@ import {
   requireDataOwner,
 } from "./stack/data-dir.ts";
 import { requireSqlite } from "./stack/preflight.ts";
-import { CliError, runCommand, usageError } from "./support/cli.mjs";
+import { CliError, runCommand, usageError } from "./support/cli.ts";
 import { withFolderCleanup } from "./support/interrupts.ts";
 
 const OPTIONS = {

@@ -5,7 +5,7 @@ import type { CheckRunner } from "../lib/doctor/sandbox-run.ts";
 import { createKindeClient, type KindeClient } from "../lib/providers/kinde/client.ts";
 import { KindeSettingsError } from "../lib/providers/kinde/settings.ts";
 import { FEATURE_TOKENS } from "../lib/rules/billing/features.ts";
-import { CliError, runCommand, usageError } from "./support/cli.mjs";
+import { CliError, runCommand, usageError } from "./support/cli.ts";
 import { runSandboxChecks } from "./support/sandbox-command.ts";
 
 const OPTIONS = {

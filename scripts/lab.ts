@@ -10,8 +10,8 @@ import {
   LAB_STEPS_MAX,
 } from "../lib/rules/labs/bounds.ts";
 import { requireSqlite } from "./stack/preflight.ts";
-import { CliError, type Parsed, runCommand, usageError } from "./support/cli.mjs";
-import { formatTable } from "./support/progress.mjs";
+import { CliError, type Parsed, runCommand, usageError } from "./support/cli.ts";
+import { formatTable } from "./support/progress.ts";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
 
 const OPTIONS = {

@@ -20,7 +20,7 @@ import { standaloneRoutes } from "../lib/server/http/standalone-routes.ts";
 import { isStandalone } from "../lib/server/site.ts";
 import { disableHttp2 } from "../lib/shared/disable-http2.ts";
 import { SECOND_MS } from "../lib/shared/durations.ts";
-import { CliError, outliveReader, parseOptions, runMain } from "./support/cli.mjs";
+import { CliError, outliveReader, parseOptions, runMain } from "./support/cli.ts";
 import { ROOT } from "./support/root.ts";
 
 const OPTIONS = {

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { checkSandbox } from "../lib/doctor/sandbox.ts";
 import { connectSandbox, describeStop, PERMISSIONS_TEXT } from "../lib/doctor/sandbox-access.ts";
 import { isSandboxKey, stripeSettings } from "../lib/providers/stripe/settings.ts";
-import { CliError, runCommand } from "./support/cli.mjs";
+import { CliError, runCommand } from "./support/cli.ts";
 import { runSandboxChecks } from "./support/sandbox-command.ts";
 
 const OPTIONS = {

@@ -4,8 +4,8 @@ import type {
   SyncResult,
 } from "../lib/server/api/subscriptions/stripe-catalog-routes.ts";
 import { SUBSCRIBERS_COUNTED_MAX } from "../lib/providers/stripe/subscriptions.ts";
-import { createApiClient, callOrThrow } from "./support/api-client.mjs";
-import { runCommand, usageError } from "./support/cli.mjs";
+import { createApiClient, callOrThrow } from "./support/api-client.ts";
+import { runCommand, usageError } from "./support/cli.ts";
 import { operatorKey, SERVER_OPTIONS, serverUrl } from "./support/server-options.ts";
 
 const OPTIONS = {

@@ -1,8 +1,9 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { limitUsageValidator, statusValidator } from "../../lib/rules/dashboard/limit-status";
-import { callCountValidator } from "../../lib/rules/dashboard/margin";
-import { totalsValidator, usageDayValidator } from "../../lib/rules/dashboard/totals";
+// scripts/stack/release.ts loads this file in Node, which needs the extensions.
+import { limitUsageValidator, statusValidator } from "../../lib/rules/dashboard/limit-status.ts";
+import { callCountValidator } from "../../lib/rules/dashboard/margin.ts";
+import { totalsValidator, usageDayValidator } from "../../lib/rules/dashboard/totals.ts";
 
 const nullableNumber = v.union(v.number(), v.null());
 const nullableString = v.union(v.string(), v.null());

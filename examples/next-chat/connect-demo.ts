@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { Holdfast } from "@holdfast/sdk";
-import { pushPlans } from "./push-plans";
+import { pushPlans } from "./push-plans.ts";
 
 const { HOLDFAST_URL = "http://localhost:3000", DEMO_DIR = ".holdfast-demo", PORT = "3100" } = process.env;
 const HEADER = "# Written by npm run demo. Put your own settings in .env.local.\n";

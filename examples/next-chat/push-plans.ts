@@ -1,5 +1,5 @@
 import { Holdfast } from "@holdfast/sdk";
-import pricing from "./pricing";
+import pricing from "./pricing.ts";
 
 /** Does the same as `holdfast push pricing.ts` and `holdfast stripe-sync`, for this app's plans, and puts them on sale. */
 export async function pushPlans(baseUrl: string, operatorKey: string): Promise<void> {

@@ -10,7 +10,7 @@ import { z } from "zod";
 import { syncFolder } from "../../lib/shared/durable-commits.ts";
 import { parseJson } from "../../lib/shared/json.ts";
 import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { withFolderCleanup } from "../support/interrupts.ts";
 import { REPLICA_FOLDER } from "./files.ts";
 import {

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { SECOND_MS } from "../../lib/shared/durations.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { cleanUpOnSignal } from "../support/interrupts.ts";
 
 /** The oldest 0.5 patch release of Litestream that the engine's checkpoint protocol has been tested with. */

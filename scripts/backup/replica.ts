@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { CHECKPOINT_PAGES } from "../../lib/local-convex/database-file.ts";
 import { SECOND_MS } from "../../lib/shared/durations.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
-import { CliError, usageError } from "../support/cli.mjs";
+import { CliError, usageError } from "../support/cli.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "./files.ts";
 import {
   claimGeneration,

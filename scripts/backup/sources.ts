@@ -12,7 +12,7 @@ import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { type Lock, type LockOwner, tryAcquireLock } from "../../lib/shared/file-lock.ts";
 import { EMULATOR_FILE, ENGINE_FILE } from "./files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { copyInProgressError, isHeldByServer } from "../stack/data-dir.ts";
 import { openSecrets } from "../stack/secrets.ts";
 import { backupKeyOf } from "../stack/processes.ts";

@@ -7,7 +7,7 @@ import { PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { listDataEntries } from "../backup/replace-data.ts";
 import { openDataDir } from "../stack/data-dir.ts";
 import type { SupervisorOptions } from "../stack/options.ts";
-import { CliError, usageError } from "../support/cli.mjs";
+import { CliError, usageError } from "../support/cli.ts";
 
 const PROVIDER_SETTING =
   /^(?:CONVEX_URL|KINDE_(?:ISSUER_URL|(?:M2M_)?CLIENT_\w+)|HOLDFAST_(?:STRIPE|UPSTREAM|MODEL|ALERT)_\w+)$/;

@@ -5,7 +5,7 @@ import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
 import { serveStripe, type StripeServer } from "../../lib/emulators/stripe/server.ts";
 import { errorCodeOrMessage } from "../stack/data-dir.ts";
 import { freePort, probePort } from "../stack/ports.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { demoFolder } from "./guards.ts";
 
 export const stripeFile = (dataDir: string): string => join(demoFolder(dataDir), "stripe");

@@ -11,7 +11,7 @@ import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";
 import type { RunningStack } from "../stack/options.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { SAMPLE_LINKS, sampleClicks } from "./sample-links.ts";
 import { linksPendingFile } from "./state.ts";
 import type { DemoEnvironment } from "./time.ts";

@@ -7,7 +7,7 @@
 import { checkReplicaUrl } from "../backup/replica.ts";
 import { formatChaosResult } from "./chaos/report.ts";
 import { runChaos } from "./chaos/run.ts";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 import { RESULT_OPTIONS, saveRun, createRunStamp } from "../support/results.ts";
 
 const OPTIONS = {

@@ -1,7 +1,7 @@
 // `npm run check [-- --only static,tests]`: everything CI runs. Each group can run alone, as a job of its own.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 import { type StepGroups, npmRun, runSteps, selectSteps, type Step } from "../support/steps.ts";
 

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateSdkTypes, SDK_TYPES_PATH } from "./codegen/sdk-types.ts";
-import { CliError, runCommand } from "../support/cli.mjs";
+import { CliError, runCommand } from "../support/cli.ts";
 import { withFolderCleanup } from "../support/interrupts.ts";
 import { ROOT } from "../support/root.ts";
 

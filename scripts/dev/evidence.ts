@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 import { savedRuns } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 

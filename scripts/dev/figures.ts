@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 
 const USAGE = `npm run figures: runs both labs.
@@ -13,7 +13,7 @@ const FILE = join(ROOT, "app/(site)/figures.json");
 
 /** Runs a script with --json, and parses the last line of its output. */
 function runForJson(script: string): unknown {
-  const output = execFileSync(process.execPath, ["--import", "tsx", join(ROOT, script), "--json"], {
+  const output = execFileSync(process.execPath, [join(ROOT, script), "--json"], {
     cwd: ROOT,
     encoding: "utf8",
   });

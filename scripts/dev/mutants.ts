@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { type Mutant, MUTANTS } from "./mutants/catalogue.ts";
 import { locateMutant, RepositoryCopy } from "./mutants/tree.ts";
-import { runCommand, usageError } from "../support/cli.mjs";
+import { runCommand, usageError } from "../support/cli.ts";
 import { RESULT_OPTIONS, saveRun, createRunStamp } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
 import { onStopSignal } from "../stack/stop-signals.ts";

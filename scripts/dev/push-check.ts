@@ -4,7 +4,7 @@ import { checkPush } from "../../lib/local-convex/push-check/check.ts";
 import { findTypeErrors } from "../../lib/local-convex/push-check/types.ts";
 import { findContextReuseErrors } from "./lint/context-reuse.ts";
 import { findOversizedModules } from "./lint/module-sizes.ts";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 
 const OPTIONS = {
   functions: { type: "string", default: "convex", help: "Convex functions directory" },

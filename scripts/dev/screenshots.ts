@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { chromium, type Page } from "@playwright/test";
 import config from "../../playwright.config.ts";
 import { fillJobForm, openMenuPage, openTab, startJob } from "../../tests/e2e/stack.ts";
-import { helpText, parseOptions, runMain } from "../support/cli.mjs";
+import { helpText, parseOptions, runMain } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 import { withServers } from "../stack/servers.ts";
 import { startTempStack, type TempStack } from "../support/temp/stack.ts";

@@ -20,7 +20,7 @@ import {
   type SeedRunSummary,
   summarizeSeedRun,
 } from "./simulate/seed-runs.ts";
-import { runCommand, usageError } from "../support/cli.mjs";
+import { runCommand, usageError } from "../support/cli.ts";
 import { RESULT_OPTIONS, saveRun, createRunStamp } from "../support/results.ts";
 
 const OPTIONS = {

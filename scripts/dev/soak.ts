@@ -2,7 +2,7 @@
 // measures resource growth and checks the totals at the end. Exits with 1 on a leak or a wrong total.
 import { withStack } from "./chaos/launch.ts";
 import { createChaosAccounts } from "./chaos/accounts.ts";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 import { RESULT_OPTIONS, saveRun } from "../support/results.ts";
 import { growthTable, soakSummaryLines, formatRetentionLines } from "./soak/report.ts";
 import { SoakTest } from "./soak/run.ts";

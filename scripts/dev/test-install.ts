@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { createCall } from "../../lib/sdk/api.ts";
 import { sendDemoChat } from "../demo/history.ts";
 import { waitHealthy } from "../stack/wait-healthy.ts";
-import { runCommand, usageError } from "../support/cli.mjs";
+import { runCommand, usageError } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 import { withTempFolder } from "../support/temp/engine.ts";
 import { freePorts } from "../support/temp/stack.ts";
@@ -83,6 +83,8 @@ async function checkCommands(project: string): Promise<void> {
     assert.equal((await fetch(`${url}/api/auth/login`)).status, 200, "the sign-in page");
     console.log(holdfast("load", "--url", url));
     console.log(holdfast("load", "new", "--clicks", "500", "--url", url));
+    writeFileSync(join(project, "pricing.ts"), "export default { plans: {} as object };");
+    holdfast("push", "pricing.ts", "--url", url);
     holdfast("backup", "--to", "backup");
   });
   holdfast("restore", "--from", "backup", "--data-dir", "restored");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { firstSeedForCommit, seedRangeForCommit } from "./simulate/fresh-seeds.ts";
 import { KNOWN_SEEDS } from "./simulate/known-seeds.ts";
 import { parseNumberList } from "./simulate/numbers.ts";
-import { runCommand } from "../support/cli.mjs";
+import { runCommand } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 import { type StepGroups, npmRun, runSteps, selectSteps } from "../support/steps.ts";
 

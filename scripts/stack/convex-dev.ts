@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { quoteForShell } from "../../lib/doctor/convex-commands.ts";
 import type { Environment } from "../../lib/doctor/variables.ts";
 import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { convexVariables } from "./deployment-env.ts";
 import { formatEnvFile, readEnvFile } from "./env-file.ts";
 import type { KindeStack } from "./kinde.ts";

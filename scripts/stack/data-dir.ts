@@ -5,7 +5,7 @@ import { StorageError } from "../../lib/local-convex/errors.ts";
 import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
 import { restrictToOwner, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { listDataEntries } from "../backup/replace-data.ts";
 import { requireOwner, requireUsableEntries } from "./owner.ts";

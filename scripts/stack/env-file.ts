@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 
 /**

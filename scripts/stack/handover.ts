@@ -10,7 +10,7 @@
 import { sleep } from "../../lib/sdk/transport.ts";
 import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { type Lock, type LockOwner, lockOwner } from "../../lib/shared/file-lock.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import type { ChildProcesses } from "./children.ts";
 import { isHeldByServer } from "./data-dir.ts";
 import { WEB_PROCESS_NAME } from "./processes.ts";

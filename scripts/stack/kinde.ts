@@ -11,7 +11,7 @@ import {
 } from "../../lib/providers/kinde/environment.ts";
 import { isLoopback } from "../../lib/shared/loopback.ts";
 import { shortLinkSettingsOf } from "../../lib/rules/links/short-links.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import type { Secrets } from "./secrets.ts";
 import { localUrl } from "./processes.ts";
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 
 export type PortState = "free" | "taken" | "forbidden" | "no_such_host";
 

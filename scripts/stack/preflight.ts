@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 
 /**
  * Checks that better-sqlite3 loads. Its package has binaries only for x64 and arm64, and on Linux they need glibc 2.34.

@@ -3,7 +3,7 @@ import { linkSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecretLocations } from "../../lib/doctor/convex-commands.ts";
 import { restrictToOwner } from "../../lib/shared/private-files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { errorCode, errorCodeOrMessage } from "./data-dir.ts";
 
 /** An installation's secrets. They are generated at its first start, and stored in files that only their owner can read. */

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Lock, type LockOwner, lockOwner, tryAcquireLock } from "../../lib/shared/file-lock.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 import { validateStartupOptions } from "./check-start.ts";
 import { ChildProcesses, type ChildSpec } from "./children.ts";
 import { copyInProgressError, isHeldByServer, lockPathOf, openDataDir } from "./data-dir.ts";

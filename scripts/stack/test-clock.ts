@@ -2,7 +2,7 @@ import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatClockState, startingState, type ClockState } from "../../lib/shared/clock.ts";
 import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 
 export function clockFile(dataDir: string): string {
   return join(dataDir, "clock.json");

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 
 export const HEALTH_POLL_MS = 100;
 const RESPONSE_TIMEOUT_MS = 5000;

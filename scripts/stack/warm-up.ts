@@ -1,7 +1,7 @@
 import { createHmac } from "node:crypto";
-import { createApiClient } from "../support/api-client.mjs";
+import { createApiClient } from "../support/api-client.ts";
 import { callAsOperator } from "../support/convex-call.ts";
-import { emptyTally, runInParallel, runJob } from "../load/jobs.mjs";
+import { emptyTally, runInParallel, runJob } from "../load/jobs.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import type { CallerSecrets } from "./secrets.ts";
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { CliError } from "./cli.mjs";
+import { CliError } from "./cli.ts";
 import {
   operatorKeyAdvice,
   serverSecretAdvice,

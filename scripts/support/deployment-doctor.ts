@@ -9,7 +9,7 @@ import type { Model } from "../../lib/rules/gateway/model.ts";
 import { lockOwner } from "../../lib/shared/file-lock.ts";
 import { stripeSettings } from "../../lib/providers/stripe/settings.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
-import { CliError } from "./cli.mjs";
+import { CliError } from "./cli.ts";
 import { callAsOperator } from "./convex-call.ts";
 
 interface Installation {

@@ -1,8 +1,8 @@
 // How a command finds a running server and its operator key.
 import { lockOwner } from "../../lib/shared/file-lock.ts";
 import { lockPathOf } from "../stack/data-dir.ts";
-import { readOperatorKey } from "./api-client.mjs";
-import { CliError, parseUrl } from "./cli.mjs";
+import { readOperatorKey } from "./api-client.ts";
+import { CliError, parseUrl } from "./cli.ts";
 
 const DEFAULT_URL = "http://localhost:3000";
 

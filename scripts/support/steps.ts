@@ -1,7 +1,7 @@
 // Runs the steps of `npm run check` and `npm run test:long`. It continues after a failed step, so one run shows every
 // failure.
 import { spawn } from "node:child_process";
-import { usageError } from "./cli.mjs";
+import { usageError } from "./cli.ts";
 import { ROOT } from "./root.ts";
 
 export interface Step {

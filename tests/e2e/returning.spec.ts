@@ -20,7 +20,7 @@ test("a customer who returns after ten minutes sees the limit on every screen th
   const stack = await startTempStack(dataDir, { more: ["--test-clock"] });
   const comeBackTo = async (path: string) => {
     await page.goto("about:blank");
-    const clock = ["--import", "tsx", "scripts/clock.ts", "--data-dir", dataDir, "--advance", "11m"];
+    const clock = ["scripts/clock.ts", "--data-dir", dataDir, "--advance", "11m"];
     expect(await runScript(clock)).toMatchObject({ status: 0 });
     await page.goto(`${stack.siteUrl}${path}`);
   };

@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
-import { bundle } from "../../scripts/build/bundle.mjs";
+import { bundle } from "../../scripts/build/bundle.ts";
 
 const REPOSITORY = join(import.meta.dirname, "../..");
 const READY_WITHIN_MS = 30_000;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { CliError, helpText, parseOptions } from "../../scripts/support/cli.mjs";
+import { CliError, helpText, parseOptions } from "../../scripts/support/cli.ts";
 
 const OPTIONS = {
   port: { type: "integer", minimum: 1, maximum: 65_535, default: 3000, help: "a port" },

@@ -18,13 +18,13 @@ async function runAndStopReading(main: string) {
   const script = join(root, "script.mts");
   writeFileSync(
     script,
-    `import { outliveReader, runMain } from ${JSON.stringify(join(SUPPORT, "cli.mjs"))};
+    `import { outliveReader, runMain } from ${JSON.stringify(join(SUPPORT, "cli.ts"))};
     import { withTempFolder } from ${JSON.stringify(join(SUPPORT, "temp/engine.ts"))};
     import { writeLogLine } from ${JSON.stringify(join(SUPPORT, "../../lib/shared/log-line.ts"))};
     const talk = () => new Promise(() => setInterval(() => console.log("more"), 1));
     await runMain("talker", async () => { ${main}; return 0; });`,
   );
-  const child = spawn(process.execPath, ["--import", "tsx", script], { stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, [script], { stdio: ["ignore", "pipe", "pipe"] });
   let errors = "";
   child.stderr.on("data", (chunk) => (errors += String(chunk)));
   const ended = once(child, "close");

@@ -13,7 +13,7 @@ function runOn(...reports: (object | string)[]) {
     writeFileSync(path, typeof report === "string" ? report : JSON.stringify(report));
     return path;
   });
-  return spawnSync(process.execPath, ["scripts/dev/count-tests.mjs", ...paths], { encoding: "utf8" });
+  return spawnSync(process.execPath, ["scripts/dev/count-tests.ts", ...paths], { encoding: "utf8" });
 }
 
 function count(...reports: (object | string)[]) {

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { createClickClient, emptyRecordedClicks, refererPrefix } from "../../scripts/load/follow-clicks.mjs";
+import { createClickClient, emptyRecordedClicks, refererPrefix } from "../../scripts/load/follow-clicks.ts";
 
 const TIMEOUT_MS = 1_500;
 const PAGES = 10;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { layerError } from "../../scripts/dev/lint/layers.mjs";
+import { layerError } from "../../scripts/dev/lint/layers.ts";
 
 test.each([
   ["lib/rules/pricing/a.ts", "lib/rules/gate/b.ts", true],

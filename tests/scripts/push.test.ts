@@ -134,6 +134,29 @@ test(
   },
 );
 
+const PLANS = "{ plans: { loaded: { name, limits: {} } } }";
+
+// Vitest loads modules itself, so only another process shows how Node runs them.
+test.each([
+  ["commonjs", "a.ts", `enum N { a = "Café" }; const name = N.a; export default ${PLANS}`],
+  ["commonjs", "b.js", `const name = require("node:path").basename(__dirname); module.exports = ${PLANS}`],
+  ["commonjs", "c.ts", `import { name } from "own"; export default ${PLANS}`],
+  ["module", "d.ts", `const name = await import.meta.dirname.slice(-6); export default ${PLANS}`],
+  [
+    "module",
+    "e.mjs",
+    `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);
+    const { name } = require("own"); export default ${PLANS}`,
+  ],
+])("in a %s project, %s runs as its own code would", { tags: ["slow"] }, async (type, name, code) => {
+  write(`${type}/package.json`, JSON.stringify({ type }));
+  write(`${type}/node_modules/own/index.js`, 'exports.name = "Own";');
+  expect(await push(write(`${type}/${name}`, code), "--dry-run")).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining("+ plan loaded"),
+  });
+});
+
 const JSON_LIST = '{\r\n"features": {"a": {"name": "Café"}}}';
 
 test.each([

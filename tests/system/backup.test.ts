@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
+import { createApiClient, callOrThrow } from "../../scripts/support/api-client.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { runStack } from "../helpers/running-stack.ts";
 import { sizeForRun } from "../helpers/size.ts";
@@ -43,7 +43,7 @@ async function start(dir: string, ...more: string[]): Promise<TempStack> {
 }
 
 const script = (name: "archive" | "backup" | "restore", ...args: string[]) =>
-  runScript(["--import", "tsx", `scripts/${name}.ts`, ...args]);
+  runScript([`scripts/${name}.ts`, ...args]);
 
 const backUp = (to: string) => script("backup", `--to=${join(folder, to)}`, `--data-dir=${dataDir}`);
 const restore = (from: string, to: string, ...more: string[]) =>

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 8 * 60_000;
 
 test("three kills under load lose nothing and duplicate nothing", { timeout: TIMEOUT_MS }, async () => {
   const argv = ["--kills", "3", "--seed", "5", "--quiet", "--json"];
-  const run = await runScript(["--import", "tsx", "scripts/dev/chaos.ts", ...argv]);
+  const run = await runScript(["scripts/dev/chaos.ts", ...argv]);
   expect(run.stderr).toBe("");
   expect(run.status).toBe(0);
   const result = JSON.parse(lastLine(run.stdout)) as {

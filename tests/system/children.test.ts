@@ -116,9 +116,9 @@ describe("child processes", () => {
     const spec = { name: "a", args: ["--import", "./scripts/stack/exit-with-parent.mjs", ...child] };
     const code = `import { ChildProcesses } from "./scripts/stack/children.ts";
       void new ChildProcesses(process.cwd()).start(${JSON.stringify(spec)});`;
-    const script = join(folder, "supervisor.ts");
+    const script = join(folder, "supervisor.mts");
     writeFileSync(script, code.replace("./scripts", join(process.cwd(), "scripts")));
-    const supervisor = spawn(process.execPath, ["--import", "tsx", script], { stdio: "ignore" });
+    const supervisor = spawn(process.execPath, [script], { stdio: "ignore" });
     const pid = await started("child");
     expect(isRunning(pid)).toBe(true);
     supervisor.kill("SIGKILL");

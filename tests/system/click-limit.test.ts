@@ -10,7 +10,7 @@ import { startStandInServer } from "../lib/doctor/stand-in-server.ts";
 const PATIENT = { timeout: 30_000 };
 
 async function startRedirects(backendUrl: string, spool: string) {
-  const args = ["--import", "tsx", "tests/features/links/redirect/redirect-process.ts", backendUrl, spool];
+  const args = ["tests/features/links/redirect/redirect-process.ts", backendUrl, spool];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "ignore"] });
   onTestFinished(() => void child.kill("SIGKILL"));
   const [line] = await once(child.stdout, "data");

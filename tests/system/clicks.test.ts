@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
+import { createApiClient, callOrThrow } from "../../scripts/support/api-client.ts";
 import { WEB_SERVER_BUNDLE } from "../../scripts/build/serve-bundle.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { recordedReferrers, startClicking } from "../scripts/clicking.ts";

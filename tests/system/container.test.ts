@@ -40,15 +40,12 @@ test.skipIf(!hasCaddy)(
 
     const typed = await send(`http://localhost:${httpPort}/launch`);
     expect(typed.headers.get("location")).toMatch(/^https:\/\/localhost(?::\d+)?\/launch$/);
-    const doctor = await runScript(
-      ["--import", "tsx", "scripts/doctor.ts", "--standalone", "--data-dir", dataDir],
-      {
-        ...env,
-        KINDE_ISSUER_URL: "",
-        CONVEX_URL: "",
-        NODE_EXTRA_CA_CERTS: join(caddy.folder, "caddy/pki/authorities/local/root.crt"),
-      },
-    );
+    const doctor = await runScript(["scripts/doctor.ts", "--standalone", "--data-dir", dataDir], {
+      ...env,
+      KINDE_ISSUER_URL: "",
+      CONVEX_URL: "",
+      NODE_EXTRA_CA_CERTS: join(caddy.folder, "caddy/pki/authorities/local/root.crt"),
+    });
     expect(doctor).toMatchObject({ status: 0, stdout: expect.stringContaining("6 ok, 0 failed") });
 
     const check = async () =>

@@ -54,7 +54,7 @@ describe("an unusable data directory causes a one-line error with the path, the 
   test.each(["", "/below"])("npm start on a file%s", async (below) => {
     const path = join(root, "file");
     writeFileSync(path, "");
-    const ended = await runScript(["--import", "tsx", START, "--data-dir", `${path}${below}`]);
+    const ended = await runScript([START, "--data-dir", `${path}${below}`]);
     expect(ended.status).toBe(1);
     expect(ended.stderr).toBe(
       `holdfast: cannot use the data directory ${path}${below}: the path is not a directory (${below === "" ? "EEXIST" : "ENOTDIR"}); fix this, or choose another with --data-dir\n`,

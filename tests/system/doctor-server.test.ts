@@ -32,17 +32,7 @@ async function proxyTo(target: string) {
  * always valid.
  */
 async function doctor(flag: string, siteUrl: string, dataDir: string) {
-  const args = [
-    "--import",
-    "tsx",
-    "scripts/doctor.ts",
-    flag,
-    "--json",
-    "--site-url",
-    siteUrl,
-    "--data-dir",
-    dataDir,
-  ];
+  const args = ["scripts/doctor.ts", flag, "--json", "--site-url", siteUrl, "--data-dir", dataDir];
   const { status, stdout } = await runScript(args, {
     KINDE_ISSUER_URL: "",
     CONVEX_URL: "",

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { lastLine, runScript } from "../scripts/run-script.ts";
 
-const run = (...args: string[]) => runScript(["--import", "tsx", "scripts/engine-room.ts", ...args]);
+const run = (...args: string[]) => runScript(["scripts/engine-room.ts", ...args]);
 const TIMEOUT_MS = 60_000;
 
 const PIPELINE = { plan: "pro", balance: 500, receipts: 9, stored: 3, copies: 6, grants: 1, ignored: 1 };

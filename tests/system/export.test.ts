@@ -25,8 +25,7 @@ beforeEach(() => {
 });
 
 const at = (path: string): string => join(folder, path);
-const runExport = () =>
-  runScript(["--import", "tsx", "scripts/export.ts", "--data-dir", at("data"), "--to", at("out.zip")]);
+const runExport = () => runScript(["scripts/export.ts", "--data-dir", at("data"), "--to", at("out.zip")]);
 
 async function openData() {
   rmSync(at("data/spool"), { recursive: true });

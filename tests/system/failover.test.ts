@@ -14,10 +14,7 @@ test.skipIf(!hasReplicaTools)(
     const start = (dataDir: string, ...more: string[]) =>
       runStack(dataDir, ["--api-only", "--replica-url", url, ...more], S3_ENV);
     const restore = (dataDir: string, ...more: string[]) =>
-      runScript(
-        ["--import", "tsx", "scripts/restore.ts", "--data-dir", dataDir, "--replica-url", url, ...more],
-        S3_ENV,
-      );
+      runScript(["scripts/restore.ts", "--data-dir", dataDir, "--replica-url", url, ...more], S3_ENV);
     const uploads = (): number => readdirSync(join(folder, "0000")).length;
 
     const old = await start(a);

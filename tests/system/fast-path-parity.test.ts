@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ROOT } from "../../scripts/support/root.ts";
-import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
+import { createApiClient, callOrThrow } from "../../scripts/support/api-client.ts";
 import { startTempNextServer, type TempNextServer } from "../../scripts/support/temp/next.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import {

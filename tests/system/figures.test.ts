@@ -10,7 +10,7 @@ test.each([
 ] as const)(
   "the landing page shows the figures that %s currently prints",
   async (name, script) => {
-    const { status, stdout } = await runScript(["--import", "tsx", script, "--json"]);
+    const { status, stdout } = await runScript([script, "--json"]);
     expect(status).toBe(0);
     expect(figures[name]).toEqual(JSON.parse(lastLine(stdout)));
   },
@@ -21,7 +21,7 @@ test.each([
 test.each(["figures", "screenshots"])(
   "%s prints its help and refuses unknown options without writing anything",
   async (name) => {
-    const script = ["--import", "tsx", `scripts/dev/${name}.ts`];
+    const script = [`scripts/dev/${name}.ts`];
     const help = await runScript([...script, "--help"]);
     expect(help).toMatchObject({ status: 0, stderr: "" });
     expect(help.stdout).toMatch(new RegExp(`^npm run ${name}: `));

@@ -46,10 +46,12 @@ const fakeNpm = (ending = "cp -R registry/node_modules ."): Files => ({
 beforeEach(() => {
   root = tempFolder();
   for (const name of [
-    "install.mjs",
+    "install.ts",
     "holdfast.mjs",
-    "build/bundle.mjs",
-    "support/cli.mjs",
+    "preload.mjs",
+    "command.ts",
+    "support/root.ts",
+    "support/cli.ts",
     "../lib/shared/require-node.mjs",
   ])
     cpSync(join(ROOT, "scripts", name), join(root, "scripts", name));
@@ -58,7 +60,7 @@ beforeEach(() => {
     ...fakeNpm(),
     "package.json": JSON.stringify({ dependencies: { next: "2" }, devDependencies: { vitest: "2" } }),
     "package-lock.json": COMPLETE[RECORD]!,
-    "scripts/start.mjs": "console.log(JSON.stringify(process.argv.slice(2)));",
+    "scripts/start.ts": "console.log(JSON.stringify(process.argv.slice(2)));",
     "bin/vitest": `#!/bin/sh\nprintf '%s\\n' "$NODE_ENV" "$@"\nexit "\${VITEST_EXIT_CODE:-0}"\n`,
     calls: "",
   });
@@ -120,7 +122,6 @@ test.each<[string, string, Files, string[]]>([
     [],
   ],
   ["start", "a checkout that pnpm manages", { "pnpm-lock.yaml": "" }, []],
-  ["start", "the installed package", { ".next/BUILD_ID": "1" }, []],
 ])(
   "npm %s in %s installs only what is missing or outdated, and says so",
   async (script, _place, files, calls) => {

@@ -41,7 +41,7 @@ test.each([
       await work;
     });`,
     );
-    const child = spawn(process.execPath, ["--import", "tsx", script], { stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn(process.execPath, [script], { stdio: ["ignore", "pipe", "pipe"] });
     let errors = "";
     child.stderr.on("data", (chunk) => (errors += String(chunk)));
     const ended = once(child, "close");

@@ -125,7 +125,7 @@ test("every kind of client reaches the stack's own processes and nothing else", 
 
 test("--offline is refused with a Convex deployment, whose functions it cannot stop", async () => {
   const { url } = await startExternalStub();
-  const args = ["--import", "tsx", "scripts/start.ts", "--offline", "--data-dir", tempFolder()];
+  const args = ["scripts/start.ts", "--offline", "--data-dir", tempFolder()];
   expect(await runScript(args, { CONVEX_URL: url })).toMatchObject({
     status: 2,
     stderr: expect.stringContaining("unset CONVEX_URL"),

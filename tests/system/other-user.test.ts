@@ -53,7 +53,7 @@ async function run([command, ...args]: readonly string[], env: Record<string, st
   // A server that wrongly starts must use free ports, and exit at once.
   const ports = [`--port=${await freePort()}`, `--convex-port=${await freePort()}`];
   const more = command === "start" ? ["--api-only", "--exit-with-parent", ...ports] : [];
-  return await runScript(["--import", "tsx", `scripts/${command}.ts`, ...args, ...more], {
+  return await runScript([`scripts/${command}.ts`, ...args, ...more], {
     CONVEX_URL: "",
     KINDE_ISSUER_URL: "",
     ...env,

@@ -62,7 +62,7 @@ test(
       .replace("@holdfast/sdk", join(ROOT, "lib/sdk/index.ts"))
       .replace("http://localhost:3000", baseUrl);
     const runExample = () =>
-      promisify(execFile)(process.execPath, ["--import", "tsx", "--input-type=module", "--eval", example], {
+      promisify(execFile)(process.execPath, ["--input-type=module", "--eval", example], {
         cwd: ROOT,
         env: { ...process.env, HOLDFAST_API_KEY: apiKey },
       });

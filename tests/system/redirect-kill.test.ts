@@ -82,8 +82,6 @@ afterEach(async () => {
 
 async function startProcess(fsync = false) {
   const args = [
-    "--import",
-    "tsx",
     join(import.meta.dirname, "../features/links/redirect/redirect-process.ts"),
     ledger.url,
     folder,

@@ -73,7 +73,7 @@ function readArchive(commit: string, source: string): Recorded & { dataDir: stri
   const dataDir = join(folder, source === "backup" ? "restored" : "data");
   if (source === "backup") {
     const flags = [`--from=${join(folder, "backup")}`, `--data-dir=${dataDir}`];
-    execFileSync(process.execPath, ["--import", "tsx", "scripts/restore.ts", ...flags]);
+    execFileSync(process.execPath, ["scripts/restore.ts", ...flags]);
   }
   return { ...(JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8")) as Recorded), dataDir };
 }

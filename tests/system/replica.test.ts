@@ -22,7 +22,7 @@ const RETRY_FOR_MS = 30_000;
 const start = (dataDir: string, url: string, env = {}) =>
   runStack(dataDir, ["--api-only", "--replica-url", url], { ...S3_ENV, ...env });
 const script = (name: string, ...args: string[]) =>
-  runScript(["--import", "tsx", "--", `scripts/${name}.ts`, ...args], {
+  runScript(["--", `scripts/${name}.ts`, ...args], {
     AWS_CA_BUNDLE: "",
     AWS_EC2_METADATA_DISABLED: "true",
   });

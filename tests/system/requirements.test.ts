@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tempFolder } from "../helpers/running-stack.ts";
@@ -36,15 +36,15 @@ test.each([
   expect(result).toEqual([1, expect.stringContaining("npm run build-release")]);
 });
 
+const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
 const OLD_NODE = `data:text/javascript,Object.defineProperty(process.versions, "node", { value: "24.22.1" })`;
 
 test.each([
-  ["scripts/install.mjs"],
-  ["scripts/start.mjs", "--help"],
+  ...["prestart", "start", "build", "doctor", "load"].map((name) => scripts[name].split(" ").slice(1)),
+  ["scripts/worker.mjs"],
   ["scripts/holdfast.mjs", "backup", "--help"],
-  ["--import=tsx", "scripts/build.ts", "--help"],
-  ["--import=tsx", "lib/testing/start-holdfast.ts"],
-])("on an older Node, %s %s names the version to install", (...args) => {
+  ["lib/testing/start-holdfast.ts"],
+])("on an older Node, %s %s %s %s names the version to install", (...args) => {
   const { status, stderr } = spawnSync(process.execPath, ["--import", OLD_NODE, ...args], {
     encoding: "utf8",
   });

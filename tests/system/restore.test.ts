@@ -46,7 +46,7 @@ function write(place: string, files: Readonly<Record<string, string>>): void {
 }
 
 const script = (name: "backup" | "restore", ...args: string[]) =>
-  runScript(["--import", "tsx", `scripts/${name}.ts`, `--data-dir=${dataDir}`, ...args]);
+  runScript([`scripts/${name}.ts`, `--data-dir=${dataDir}`, ...args]);
 
 async function backUp(files: Readonly<Record<string, string>>): Promise<string> {
   write(dataDir, files);
@@ -101,7 +101,7 @@ describe("a restore", () => {
       writeFileSync(join(dataDir, "server-secret"), "new");
       const before = readdirSync(dataDir);
       // The file size limit makes a write fail, as a full disk would.
-      const limited = ["-c", 'ulimit -f 2000; exec "$0" "$@"', process.execPath, "--import", "tsx"];
+      const limited = ["-c", 'ulimit -f 2000; exec "$0" "$@"', process.execPath];
       const options = [`--data-dir=${dataDir}`, `--from=${copy}`, "--replace"];
       const run = spawnSync("sh", [...limited, "scripts/restore.ts", ...options], { encoding: "utf8" });
       expect(run.stderr).toMatch(new RegExp(`^restore: .*${dataDir}: .*EFBIG.*\n$`));
@@ -170,7 +170,7 @@ test(
   "a start after an interrupted restore does not create a new installation",
   async () => {
     write(restoreStagingPath(dataDir), { "server-secret": "old" });
-    const run = await runScript(["--import", "tsx", "scripts/start.ts", `--data-dir=${dataDir}`], {
+    const run = await runScript(["scripts/start.ts", `--data-dir=${dataDir}`], {
       CONVEX_URL: "",
       KINDE_ISSUER_URL: "",
     });

@@ -48,6 +48,6 @@ test.each([
   const script = `${setUp}
     for (let count = 0; count < 3; count++) console.log(JSON.stringify(await read()));`;
   const env = await startServer();
-  const { stdout } = await runScript(["--import", "tsx", "--input-type=module", "-e", script], env);
+  const { stdout } = await runScript(["--input-type=module", "-e", script], env);
   expect(stdout).toBe('{"usedUnits":7}\n'.repeat(3));
 });

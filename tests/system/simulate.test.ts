@@ -15,7 +15,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 function run(program: string, ...args: string[]): { status: number | null; lines: string[]; errors: string } {
-  const nodeArgs = program.endsWith(".ts") ? ["--import", "tsx", program] : [program];
+  const nodeArgs = program.endsWith(".ts") ? [program] : [program];
   const { status, stdout, stderr } = spawnSync(process.execPath, [...nodeArgs, ...args], {
     cwd: ROOT,
     encoding: "utf8",
@@ -33,7 +33,7 @@ test("two workers run each seed once, with the same results as a single process"
   expect([alone.status, shared.status]).toEqual([0, 0]);
   expect(digests(shared.lines).toSorted()).toEqual(digests(alone.lines));
   expect(shared.lines.at(-1)).toBe("3 seeds clean, 45 steps");
-  expect(run("scripts/dev/count-tests.mjs", report)).toMatchObject({
+  expect(run("scripts/dev/count-tests.ts", report)).toMatchObject({
     status: 0,
     lines: ["3 passed, 0 failed"],
   });
@@ -49,7 +49,7 @@ test("fresh seeds run until the time is up, and one command repeats them", () =>
   const clean = 1 + last! - first! + 1;
   expect(lines.at(-1)).toBe(`${clean} seeds clean, ${clean * 5} steps`);
   // The fresh seeds count as one test, however many ran.
-  expect(run("scripts/dev/count-tests.mjs", report).lines).toEqual(["2 passed, 0 failed"]);
+  expect(run("scripts/dev/count-tests.ts", report).lines).toEqual(["2 passed, 0 failed"]);
 }, 300_000);
 
 test("--every runs every nth seed of a range", () => {
@@ -68,7 +68,7 @@ test("a failed seed is a failed test", () => {
     [{ isClean: true }, { isClean: false }],
   );
   expect(readFileSync(report, "utf8")).toContain("seed 2 is clean");
-  expect(run("scripts/dev/count-tests.mjs", report)).toMatchObject({
+  expect(run("scripts/dev/count-tests.ts", report)).toMatchObject({
     status: 1,
     lines: ["1 passed, 2 failed"],
   });

@@ -6,7 +6,7 @@ test.skipIf(process.platform !== "linux")(
   "a short soak finishes with matching totals",
   { timeout: 5 * 60_000 },
   async () => {
-    const run = await runScript(["--import", "tsx", "scripts/dev/soak.ts", "--minutes", "0.25", "--json"]);
+    const run = await runScript(["scripts/dev/soak.ts", "--minutes", "0.25", "--json"]);
     expect(run).toMatchObject({ stderr: "", status: 0 });
     const { faults, answered } = JSON.parse(lastLine(run.stdout));
     expect(faults).toEqual([]);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { decodeJwt } from "jose";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 
-import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
+import { createApiClient, callOrThrow } from "../../scripts/support/api-client.ts";
 import { openSecrets } from "../../scripts/stack/secrets.ts";
 import { resolveKindeSettings } from "../../scripts/stack/kinde.ts";
 import { accepts, freePort } from "../../scripts/stack/ports.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
+import { createApiClient, callOrThrow } from "../../scripts/support/api-client.ts";
 import { probePort } from "../../scripts/stack/ports.ts";
 import { freePorts, startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { lastLine, runScript } from "../scripts/run-script.ts";
@@ -247,7 +247,7 @@ describe("the stack", () => {
       await until(async () => (await usage(stack, token)).running[0]?.step === 1);
       worker.kill("SIGKILL");
       await ended;
-      const clock = ["--import", "tsx", "scripts/clock.ts", "--data-dir", dataDir, "--advance", "1m"];
+      const clock = ["scripts/clock.ts", "--data-dir", dataDir, "--advance", "1m"];
       expect((await runScript(clock)).status).toBe(0);
       await until(async () => (await usage(stack, token)).heldUnits === 0);
       expect(await usage(stack, token)).toMatchObject({ usedUnits: 1000, heldUnits: 0 });

@@ -33,7 +33,7 @@ function start(env: Record<string, string>, ...more: string[]) {
     "kinde-port": kindePort,
   };
   const argv = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
-  const child = spawn(process.execPath, ["--import", "tsx", "scripts/start.ts", "--dev", ...argv, ...more], {
+  const child = spawn(process.execPath, ["scripts/start.ts", "--dev", ...argv, ...more], {
     env: { ...process.env, CONVEX_URL: "", KINDE_ISSUER_URL: "", ...env },
     stdio: ["pipe", "pipe", "pipe"],
   });

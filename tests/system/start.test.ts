@@ -20,13 +20,12 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const start = (...argv: string[]) => startWith({}, ...argv);
 const startWith = (env: Record<string, string>, ...argv: string[]) =>
-  runScript(["--", "scripts/start.mjs", "--data-dir", dataDir, ...argv], {
+  runScript(["--", "scripts/start.ts", "--data-dir", dataDir, ...argv], {
     CONVEX_URL: "",
     KINDE_ISSUER_URL: "",
     ...env,
   });
-const clock = (...argv: string[]) =>
-  runScript(["--import", "tsx", "scripts/clock.ts", "--data-dir", dataDir, ...argv]);
+const clock = (...argv: string[]) => runScript(["scripts/clock.ts", "--data-dir", dataDir, ...argv]);
 
 const TENANT_WITHOUT_MACHINE = {
   KINDE_ISSUER_URL: "https://acme.kinde.com",

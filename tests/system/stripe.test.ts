@@ -41,13 +41,7 @@ test.each(sizeForRun(["--standalone"], ["--api-only", "--standalone"]))(
     };
     const run = async (calls: string) => {
       const result = await runScript(
-        [
-          "--import",
-          "tsx",
-          "--input-type=module",
-          "--eval",
-          `${code}; console.log(JSON.stringify([${calls}]))`,
-        ],
+        ["--input-type=module", "--eval", `${code}; console.log(JSON.stringify([${calls}]))`],
         backendEnv,
       );
       expect(result).toMatchObject({ status: 0 });

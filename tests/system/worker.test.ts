@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { createApiClient } from "../../scripts/support/api-client.mjs";
+import { createApiClient } from "../../scripts/support/api-client.ts";
 import { startFakeGate, type FakeGate } from "../scripts/fake-gate.ts";
 import { runScript } from "../scripts/run-script.ts";
 

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { z } from "zod";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../rules/billing/features.ts";
 import { multiplyPrice } from "../../rules/billing/money.ts";
 import { configuredKindePlans, type KindePlan } from "../../providers/kinde/plans.ts";
 import { ConfigError } from "./config.ts";
+import DEFAULT_CATALOGUE from "./catalogue.json" with { type: "json" };
 
 /** The format of the plan and feature keys that an admin chooses in Kinde. */
 const key = z.string().regex(/^[A-Za-z0-9_-]{1,100}$/, "must be letters, digits, _ and -");
@@ -47,14 +47,9 @@ export interface Catalogue extends z.output<typeof catalogue> {
 }
 export type Feature = Plan["features"][number];
 
-/**
- * The path of the default catalogue. It is built from the repository root, so that it also resolves from the emulator's
- * bundle.
- */
-export const DEFAULT_CATALOGUE_FILE = join(
-  import.meta.dirname,
-  "../../../lib/emulators/kinde/catalogue.json",
-);
+export function defaultCatalogue(): Catalogue {
+  return catalogue.parse(DEFAULT_CATALOGUE);
+}
 
 /** Reads a catalogue file. Throws a one-line `ConfigError` that names the file and the field if the file is invalid. */
 export function readCatalogue(file: string): Catalogue {
@@ -81,7 +76,7 @@ export function chooseCatalogue(
   env: Readonly<Record<string, string | undefined>>,
 ): Catalogue {
   const offered = configuredKindePlans(env)?.map(planOf) ?? [];
-  const chosen = readCatalogue(file || DEFAULT_CATALOGUE_FILE);
+  const chosen = file ? readCatalogue(file) : defaultCatalogue();
   const signUpPlan = file ? undefined : configuredSignUpPlan(env);
   if (signUpPlan !== undefined) return { signUpPlan, plans: offered, retiredPlans: chosen.plans };
   for (const each of offered) {

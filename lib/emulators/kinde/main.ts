@@ -1,5 +1,5 @@
 /**
- * Runs the emulator as a process: `node --import tsx lib/emulators/kinde/main.ts --data-file F --port P`. Settings come
+ * Runs the emulator as a process: `node lib/emulators/kinde/main.ts --data-file F --port P`. Settings come
  * from environment variables (see config.ts). It prints one line when it is ready, and one line with the reason if it
  * fails.
  */

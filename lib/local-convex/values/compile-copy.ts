@@ -63,16 +63,16 @@ class Source {
 
   /** Generates a `ValueEncoder` function, and returns its name. */
   encoder(validator: ValidatorJson, depth: number, isDocument: boolean): string {
-    return this.declare(depth > DOCUMENT_NESTING_MAX ? "" : this.encoding(validator, depth, isDocument));
+    return this.addFunction(depth > DOCUMENT_NESTING_MAX ? "" : this.encoding(validator, depth, isDocument));
   }
 
   /** Generates a function that copies a valid value, and returns its name. */
   copier(validator: ValidatorJson, isDocument = false): string {
     if (validator.type === "array")
-      return this.declare(`return o.map((x) => ${this.copy(validator.value, "x")});`);
+      return this.addFunction(`return o.map((x) => ${this.copy(validator.value, "x")});`);
     const fields = validator.type === "object" ? fieldsOf(validator.value, isDocument) : null;
     if (fields === null) return "deepCopy";
-    return this.declare(
+    return this.addFunction(
       buildObject(
         fields,
         (name, field) => (field ? this.copy(field.fieldType, read(name)) : read(name)),
@@ -141,7 +141,7 @@ class Source {
     return `if ((${x} = ${this.encoder(validator, depth, false)}(${x}, r)) === undefined) return;`;
   }
 
-  private declare(body: string): string {
+  private addFunction(body: string): string {
     if (!this.functions.has(body)) this.functions.set(body, `f${this.functions.size}`);
     return this.functions.get(body)!;
   }

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { usageError } from "../../support/cli.mjs";
+import { usageError } from "../../support/cli.ts";
 
 export const BASELINE_CHECKOUT_OPTION = {
   type: "string",

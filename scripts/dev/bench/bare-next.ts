@@ -2,7 +2,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "../../support/cli.mjs";
+import { CliError } from "../../support/cli.ts";
 import { freePort } from "../../stack/ports.ts";
 import { ROOT } from "../../support/root.ts";
 

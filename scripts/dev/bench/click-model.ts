@@ -3,7 +3,7 @@ import { createClickWriter } from "../../../lib/server/redirect/click-writer.ts"
 import type { WriteOutcome } from "../../../lib/server/redirect/click.ts";
 import type { StartTimer } from "../../../lib/server/redirect/timers.ts";
 import { must } from "../../../lib/shared/assert.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { OPERATOR_KEY, type SimulatedServers } from "./server-model.ts";
 
 export type ClickLoad = readonly [

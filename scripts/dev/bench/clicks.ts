@@ -1,4 +1,4 @@
-// `npx tsx scripts/dev/bench/clicks.ts`: the cost of a cycle's clicks by link, and of a small refund, as a customer's
+// `node scripts/dev/bench/clicks.ts`: the cost of a cycle's clicks by link, and of a small refund, as a customer's
 // clicks grow. The requests use the HTTP API of an engine in this process, which enforces Convex's limits.
 import assert from "node:assert/strict";
 import { ManualClock } from "../../../lib/local-convex/clock.ts";
@@ -6,9 +6,9 @@ import { CLICKS_PER_BATCH_MAX } from "../../../lib/rules/links/click.ts";
 import { createCall } from "../../../lib/sdk/api.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { startInstance } from "../../../lib/testing/instance.ts";
-import { runCommand } from "../../support/cli.mjs";
+import { runCommand } from "../../support/cli.ts";
 import { RESULT_OPTIONS } from "../../support/results.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { withTempFolder } from "../../support/temp/engine.ts";
 import { countCosts } from "./cost-counter.ts";
 import { reportBench } from "./results.ts";
@@ -16,8 +16,7 @@ import { reportBench } from "./results.ts";
 const LINKS = 1_000;
 const SIZES = [10_000, 100_000];
 const REFUNDED_CLICKS = 10;
-const USAGE =
-  "npx tsx scripts/dev/bench/clicks.ts [options]: measures a summary of clicks and a small refund";
+const USAGE = "node scripts/dev/bench/clicks.ts [options]: measures a summary of clicks and a small refund";
 
 await runCommand("clicks", USAGE, RESULT_OPTIONS, async (options) => {
   const figures: Record<string, object> = {};

@@ -2,7 +2,7 @@
 // scaled up.
 import { must } from "../../../lib/shared/assert.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { type BenchBusiness, withBenchBusiness } from "./cost-business.ts";
 import { type CostCause, type Cost, countCosts } from "./cost-counter.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { must } from "../../../lib/shared/assert.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { type BenchBusiness, withBenchBusiness } from "./cost-business.ts";
 import { countCosts } from "./cost-counter.ts";
 

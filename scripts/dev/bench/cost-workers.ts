@@ -1,6 +1,6 @@
 // Counts the background function calls caused by one customer who is active every minute.
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { type BenchBusiness, withBenchBusiness } from "./cost-business.ts";
 import { type CostCause, countCosts } from "./cost-counter.ts";
 

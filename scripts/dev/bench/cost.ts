@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { readConfig } from "../../../lib/emulators/kinde/config.ts";
 import { startEmulator } from "../../../lib/emulators/kinde/server.ts";
 import { Storage } from "../../../lib/emulators/kinde/storage.ts";
@@ -12,8 +12,8 @@ import { createServiceKey } from "../../../lib/server/auth/api-keys.ts";
 import { CLICK_BATCH_MAX } from "../../../lib/server/redirect/click-writer.ts";
 import { assert } from "../../../lib/shared/assert.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
-import { runCommand } from "../../support/cli.mjs";
-import { formatTable } from "../../support/progress.mjs";
+import { runCommand } from "../../support/cli.ts";
+import { formatTable } from "../../support/progress.ts";
 import {
   engineEnvironment,
   type LocalEngine,
@@ -92,7 +92,7 @@ async function withKinde<T>(folder: string, work: (deployment: Deployment) => Pr
   const storage = Storage.open(join(folder, "kinde.sqlite"));
   const kinde = await startEmulator({
     config: readConfig(KINDE_ENV),
-    catalogue: readCatalogue(DEFAULT_CATALOGUE_FILE),
+    catalogue: defaultCatalogue(),
     storage,
     host: "127.0.0.1",
     port: 0,

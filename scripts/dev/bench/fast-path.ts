@@ -1,11 +1,11 @@
 // `npm run bench:doors -- --json`: compares the gate's requests per second through Holdfast's HTTP server and through
 // plain `next start`, with the same build and engine. The baseline is a bare Next.js route that returns a constant 302.
 // One client sends 50 requests at a time, and every round measures each server.
-import { createApiClient, callOrThrow, type ApiClient } from "../../support/api-client.mjs";
-import { runCommand } from "../../support/cli.mjs";
+import { createApiClient, callOrThrow, type ApiClient } from "../../support/api-client.ts";
+import { runCommand } from "../../support/cli.ts";
 import { RESULT_OPTIONS } from "../../support/results.ts";
 import { type TrackServer, withServers } from "../../stack/servers.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { withTempFolder } from "../../support/temp/engine.ts";
 import { startTempNextServer } from "../../support/temp/next.ts";
 import { startTempStack } from "../../support/temp/stack.ts";

@@ -2,7 +2,7 @@
 import { Agent, request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { quantile } from "../../../lib/rules/gate/estimates.ts";
-import { CliError } from "../../support/cli.mjs";
+import { CliError } from "../../support/cli.ts";
 
 /** Sends one request as one account. Throws unless it succeeds. */
 export type ApiSender = <Result>(path: string, body?: object, method?: string) => Promise<Result>;

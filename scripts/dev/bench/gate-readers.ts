@@ -1,6 +1,6 @@
 // `bench:gate --only-readers`: times one customer's admissions while another customer requests many summaries at once.
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "../../support/cli.mjs";
+import { CliError } from "../../support/cli.ts";
 import { type ApiSender, type Callers, nextKey, runJobLifeCycle } from "./gate-load.ts";
 
 const SUMMARIES = 50;

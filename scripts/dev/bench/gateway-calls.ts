@@ -2,8 +2,8 @@
 // reported for its requests.
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runInParallel } from "../../load/jobs.mjs";
-import { median } from "../../support/statistics.mjs";
+import { runInParallel } from "../../load/jobs.ts";
+import { median } from "../../support/statistics.ts";
 import { rawPostRequest, type RequestBatchResult, sendManyRequests } from "./raw-http.ts";
 
 export interface BenchTarget {

@@ -3,10 +3,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runInParallel } from "../../load/jobs.mjs";
+import { runInParallel } from "../../load/jobs.ts";
 import { freePort } from "../../stack/ports.ts";
-import { createApiClient, callOrThrow } from "../../support/api-client.mjs";
-import { CliError } from "../../support/cli.mjs";
+import { createApiClient, callOrThrow } from "../../support/api-client.ts";
+import { CliError } from "../../support/cli.ts";
 import { ROOT } from "../../support/root.ts";
 import type { TempStack } from "../../support/temp/stack.ts";
 import { type BenchTarget, createBenchTarget } from "./gateway-calls.ts";
@@ -85,7 +85,7 @@ export function startModelOrRelayServer(
   kind: "model" | "relay",
   upstream = "",
 ): Promise<Server> {
-  const script = ["--import", "tsx", "scripts/dev/bench/gateway-servers.ts"];
+  const script = ["scripts/dev/bench/gateway-servers.ts"];
   return startServer(name, (port) => [...script, kind, String(port), upstream]);
 }
 

@@ -1,5 +1,5 @@
-import { runInParallel } from "../../load/jobs.mjs";
-import { median, rounded } from "../../support/statistics.mjs";
+import { runInParallel } from "../../load/jobs.ts";
+import { median, rounded } from "../../support/statistics.ts";
 
 /** The number of concurrent admissions or inserts, which is the same as in the published benchmark results. */
 export const BENCH_CONCURRENCY = 50;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SECOND_MS } from "../../../lib/shared/durations.ts";
-import { CliError, runCommand } from "../../support/cli.mjs";
+import { CliError, runCommand } from "../../support/cli.ts";
 import { ROOT } from "../../support/root.ts";
 import { startTempStack } from "../../support/temp/stack.ts";
 

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 
 /** Returns a process's peak resident memory if the system reports it, and otherwise its current resident memory. */
 export function memoryMb(pid: number): number {

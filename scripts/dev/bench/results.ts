@@ -1,4 +1,4 @@
-import { formatTable } from "../../support/progress.mjs";
+import { formatTable } from "../../support/progress.ts";
 import { saveRun, createRunStamp } from "../../support/results.ts";
 
 export const ROUNDS_OPTION = {

@@ -1,9 +1,9 @@
 // `npm run bench:servers`: one busy customer on several web servers, against a model of Convex.
 import { join } from "node:path";
 import { must } from "../../../lib/shared/assert.ts";
-import { runCommand } from "../../support/cli.mjs";
+import { runCommand } from "../../support/cli.ts";
 import { RESULT_OPTIONS } from "../../support/results.ts";
-import { quantile, rounded } from "../../support/statistics.mjs";
+import { quantile, rounded } from "../../support/statistics.ts";
 import { withTempFolder } from "../../support/temp/engine.ts";
 import { type ClickLoad, measureClicks } from "./click-model.ts";
 import { reportBench } from "./results.ts";

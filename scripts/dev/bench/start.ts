@@ -2,10 +2,10 @@
 // clone links to the checkout's packages, so the temporary folder must be on the same file system.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { runCommand } from "../../support/cli.mjs";
+import { runCommand } from "../../support/cli.ts";
 import { RESULT_OPTIONS } from "../../support/results.ts";
 import { ROOT } from "../../support/root.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import { withTempFolder } from "../../support/temp/engine.ts";
 import { startTempStack } from "../../support/temp/stack.ts";
 import { BASELINE_CHECKOUT_OPTION, resolveBaselineCheckout } from "./against.ts";
@@ -20,8 +20,7 @@ const OPTIONS = {
   ...RESULT_OPTIONS,
 } as const;
 
-const USAGE =
-  "npx tsx scripts/dev/bench/start.ts [options]: measures a fresh clone's first start of the demo";
+const USAGE = "node scripts/dev/bench/start.ts [options]: measures a fresh clone's first start of the demo";
 
 const steal = new CpuStealLog();
 

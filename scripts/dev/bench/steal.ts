@@ -1,6 +1,6 @@
 // CPU steal is the time that a virtual machine's host gave to other guests. Only Linux reports it.
 import { existsSync, readFileSync } from "node:fs";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 
 const STAT_FILE = "/proc/stat";
 /**

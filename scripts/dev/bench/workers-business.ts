@@ -50,7 +50,7 @@ export function withLargeBenchBusiness<T>(
 ): Promise<T> {
   return withTempFolder(async (folder) => {
     const clock = new ManualClock(START_MS);
-    const child = fork(join(import.meta.dirname, "stripe-process.ts"), { execArgv: ["--import", "tsx"] });
+    const child = fork(join(import.meta.dirname, "stripe-process.ts"));
     let delayMs = 0;
     const syncStripe = async (newDelayMs = delayMs): Promise<StripeReply> => {
       delayMs = newDelayMs;

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import type { CronSpec } from "../../../lib/local-convex/modules.ts";
 import { REPORTER_RUN_MS } from "../../../lib/rules/metering/report-state.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
-import { CliError, runCommand } from "../../support/cli.mjs";
-import { rounded } from "../../support/statistics.mjs";
+import { CliError, runCommand } from "../../support/cli.ts";
+import { rounded } from "../../support/statistics.ts";
 import { reportBench } from "./results.ts";
 import { type LargeBenchBusiness, withLargeBenchBusiness } from "./workers-business.ts";
 

@@ -1,8 +1,8 @@
 // Creates a run's accounts: several for the provider's customers, which the provider's webhooks create, and one that an
 // operator creates.
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ApiClient, createApiClient, callOrThrow } from "../../support/api-client.mjs";
-import { CliError } from "../../support/cli.mjs";
+import { type ApiClient, createApiClient, callOrThrow } from "../../support/api-client.ts";
+import { CliError } from "../../support/cli.ts";
 import type { Customer } from "./client.ts";
 import { callEmulatorControl } from "./launch.ts";
 import type { ChaosStack } from "./stack.ts";

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { REFETCH_AFTER_MS } from "../../../lib/providers/kinde/inbox/keys.ts";
 import { HOUR_MS } from "../../../lib/shared/durations.ts";
-import { createApiClient, callOrThrow } from "../../support/api-client.mjs";
+import { createApiClient, callOrThrow } from "../../support/api-client.ts";
 import { callEmulatorControl, copyDatabases } from "./launch.ts";
 import type { ChaosAccounts } from "./accounts.ts";
 import { readStoredState, type StoredState } from "./rows.ts";

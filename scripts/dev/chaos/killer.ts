@@ -2,7 +2,7 @@
 // time.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RandomChoices } from "../simulator/chance.ts";
-import { CliError } from "../../support/cli.mjs";
+import { CliError } from "../../support/cli.ts";
 import type { ChaosStack, StackProcessName } from "./stack.ts";
 
 /** The relative frequency of each kind of kill. */

@@ -7,7 +7,7 @@ import { ensureBuilt } from "../../build/next-build.ts";
 import { ChildProcesses } from "../../stack/children.ts";
 import { backupKeyOf } from "../../stack/processes.ts";
 import { onStopSignal } from "../../stack/stop-signals.ts";
-import { CliError } from "../../support/cli.mjs";
+import { CliError } from "../../support/cli.ts";
 import { ROOT } from "../../support/root.ts";
 import { ChaosStack, STACK_PROCESS_NAMES, type StackOptions } from "./stack.ts";
 

@@ -1,5 +1,5 @@
 // Summarizes a run as counts, and formats them as a table.
-import { formatTable } from "../../support/progress.mjs";
+import { formatTable } from "../../support/progress.ts";
 import type { Discrepancy, DiscrepancyKind } from "./findings.ts";
 import type { Journal } from "./journal.ts";
 import type { Kill } from "./killer.ts";

@@ -95,7 +95,7 @@ export class RepositoryCopy {
 
   /** Runs the simulator with seeds 1 to `seeds`. */
   async simulate(seeds: number): Promise<Verdict> {
-    const args = ["--import", "tsx", "scripts/dev/simulate.ts", "--seeds", `1..${seeds}`, "--no-shrink"];
+    const args = ["scripts/dev/simulate.ts", "--seeds", `1..${seeds}`, "--no-shrink"];
     const end = await this.run(process.execPath, args, seeds * SEED_MS_MAX);
     if (end !== "failed") return { kind: end === "ok" ? "passed" : "no_end" };
     return { kind: "failed", test: `seeds 1..${seeds}` };

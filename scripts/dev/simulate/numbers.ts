@@ -1,4 +1,4 @@
-import { usageError } from "../../support/cli.mjs";
+import { usageError } from "../../support/cli.ts";
 
 /** Parses a list such as "3,17..20". `between` is the separator of a range, here "..". */
 export function parseNumberList(name: string, text: string, between: string): number[] {

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
 /**
- * Writes a report in Vitest's format for scripts/dev/count-tests.mjs. Each fixed seed counts as one test. The seeds
+ * Writes a report in Vitest's format for scripts/dev/count-tests.ts. Each fixed seed counts as one test. The seeds
  * derived from the git commit count as a single test, so that the number of tests does not depend on the machine's
  * speed.
  */

@@ -1,7 +1,7 @@
 // Formats a soak test's results: the growth of each measurement, and whether the totals match.
-import { formatTable } from "../../support/progress.mjs";
+import { formatTable } from "../../support/progress.ts";
 import type { RunStamp } from "../../support/results.ts";
-import { rounded } from "../../support/statistics.mjs";
+import { rounded } from "../../support/statistics.ts";
 import type { ResourceGrowth } from "./growth.ts";
 
 export interface SoakResult extends RunStamp {

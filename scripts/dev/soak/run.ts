@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { createRunStamp } from "../../support/results.ts";
-import { type ApiClient, createApiClient, callOrThrow } from "../../support/api-client.mjs";
-import { CliError } from "../../support/cli.mjs";
+import { type ApiClient, createApiClient, callOrThrow } from "../../support/api-client.ts";
+import { CliError } from "../../support/cli.ts";
 import { callAsOperator } from "../../support/convex-call.ts";
-import { progressBar } from "../../support/progress.mjs";
-import { median, rounded } from "../../support/statistics.mjs";
+import { progressBar } from "../../support/progress.ts";
+import { median, rounded } from "../../support/statistics.ts";
 import { RandomChoices } from "../simulator/chance.ts";
 import { runClicks } from "../chaos/clicks.ts";
 import type { LoadContext } from "../chaos/client.ts";

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EMULATOR_FILE, ENGINE_FILE, SPOOL_FOLDER } from "../../backup/files.ts";
-import { CliError } from "../../support/cli.mjs";
+import { CliError } from "../../support/cli.ts";
 
 const PAGE_KB_FIELD = /^VmRSS:\s+(\d+) kB/m;
 

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { CliError } from "../cli.mjs";
+import { CliError } from "../cli.ts";
 import { cleanUpOnSignal } from "../interrupts.ts";
 import { freePort } from "../../stack/ports.ts";
 import { ROOT } from "../root.ts";

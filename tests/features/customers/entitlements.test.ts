@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { addCustomer } from "../../lib/emulators/kinde/calls.ts";
@@ -183,7 +183,7 @@ test(
 );
 
 test("a customer keeps its items and flags when linked to Kinde, which then sets the limit", async () => {
-  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const catalogue = defaultCatalogue();
   const features = [{ key: "domains", name: "Domains", limit: 2, metered: false, unitAmountCents: 0 }];
   catalogue.plans.push({ key: "sites", name: "Sites", monthlyPriceCents: 0, features });
   const emulator = await openEmulator({ catalogue });

@@ -249,6 +249,6 @@ test.each([
     sharedSettlementRetryQueue().follow({ accountId: "a", jobId: "j" }, new Promise(() => {}), { log });
     process.exit(1);`;
   const env = { HOLDFAST_SPOOL_DIR: hasSpool ? tempFolder() : "" };
-  const { stdout } = await runScript(["--import", "tsx", "--input-type=module", "-e", script], env);
+  const { stdout } = await runScript(["--input-type=module", "-e", script], env);
   expect(stdout).toBe(`${event}\n`);
 });

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { addCustomer, controlCaller, machineCaller } from "../../lib/emulators/kinde/calls.ts";
@@ -15,7 +15,7 @@ const LARGER = "larger";
  * tokens.
  */
 async function openKinde(planKey: string = FREE) {
-  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const catalogue = defaultCatalogue();
   const features = [{ key: "tokens", name: "Tokens", limit: 10_000, metered: true, unitAmountCents: 1 }];
   catalogue.plans.push({ key: PRICED, name: "Priced", monthlyPriceCents: 0, features });
   const dearer = features.map((feature) => ({ ...feature, limit: 100_000, unitAmountCents: 2 }));

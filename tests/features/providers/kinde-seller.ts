@@ -1,5 +1,5 @@
 import { onTestFinished } from "vitest";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
@@ -40,7 +40,7 @@ export const at = (date: string, offsetMs = 0): number => Date.parse(`${date}T09
 /** A Kinde tenant with one customer, and a Holdfast that does not know the customer yet. */
 export async function openSeller(options: SellerOptions = {}) {
   const { isTeam = false, planKey = PRO, trialDays, signUp = "2026-10-05", env } = options;
-  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const catalogue = defaultCatalogue();
   const pro = catalogue.plans.find(({ key }) => key === PRO)!;
   pro.features.push({ key: "images", name: "Images", limit: 100_000, metered: true, unitAmountCents: 5 });
   pro.trialDays = trialDays;

@@ -72,7 +72,7 @@ export async function runDoctorCommand(
   env: Record<string, string>,
   args: readonly string[],
 ): Promise<ScriptRun> {
-  const all = ["--import", "tsx", "scripts/doctor.ts", ...args];
+  const all = ["scripts/doctor.ts", ...args];
   const run = await runScript(all, { ...CLEARED_ENV, ...TENANT, ...env });
   expectNoSecret(run.stdout + run.stderr);
   return run;

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkKindeTenant, type KindeSandboxRequest } from "../../../lib/doctor/kinde-sandbox/tenant.ts";
 import type { DoctorStep } from "../../../lib/doctor/report.ts";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { createKindeClient } from "../../../lib/providers/kinde/client.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { runScript } from "../../scripts/run-script.ts";
@@ -44,7 +44,7 @@ async function openTenant({
   usedUnits,
   startMs,
 }: TenantOptions = {}) {
-  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const catalogue = defaultCatalogue();
   const emulator = await openEmulator({
     env: { KINDE_EMULATOR_PLAN_CHANGE: planChange, KINDE_EMULATOR_TRIAL_PERIOD: trialPeriod ?? "trial" },
     catalogue: {

@@ -22,7 +22,7 @@ async function serveSandbox() {
     new Promise<{ status: unknown; stdout: string; stderr: string }>((resolve) =>
       execFile(
         process.execPath,
-        ["--import", "tsx", "scripts/stripe-sandbox.ts"],
+        ["scripts/stripe-sandbox.ts"],
         { env: { ...process.env, ...env, ...more } },
         (error, stdout, stderr) => resolve({ status: error?.code ?? 0, stdout, stderr }),
       ),

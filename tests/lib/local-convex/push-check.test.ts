@@ -280,13 +280,7 @@ test("every variable that auth.config reads is listed, including those in its im
 });
 
 test("the command lists the problems and exits with 1, or reports that there are none", async () => {
-  const command = [
-    "--import",
-    "tsx",
-    join(REPOSITORY, "scripts/dev/push-check.ts"),
-    "--functions",
-    join(root, "convex"),
-  ];
+  const command = [join(REPOSITORY, "scripts/dev/push-check.ts"), "--functions", join(root, "convex")];
   write({ "convex/one.ts": QUERY + REUSE, "convex/auth.config.ts": AUTH, "convex/tsconfig.json": PROJECT });
   expect(await runScript(command)).toEqual({
     status: 0,

@@ -10,7 +10,7 @@ from support import TIMEOUT_S, Customer, Network, Server
 
 
 def pytest_addoption(parser):
-    parser.addoption("--report", help="write a report in Vitest's format, for scripts/dev/count-tests.mjs")
+    parser.addoption("--report", help="write a report in Vitest's format, for scripts/dev/count-tests.ts")
 
 
 def pytest_terminal_summary(terminalreporter, config):

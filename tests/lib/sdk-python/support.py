@@ -61,7 +61,7 @@ class Server:
 
     def start(self):
         script = str(Path(__file__).with_name("server-process.ts"))
-        command = ["node", "--import", "tsx", script, *self._args, str(self.now_ms)]
+        command = ["node", script, *self._args, str(self.now_ms)]
         self._process = subprocess.Popen(
             command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         )

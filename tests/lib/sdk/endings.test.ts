@@ -276,7 +276,7 @@ const ENDINGS: Ending[] = [
         customer,
       });
       const script = join(import.meta.dirname, "caller-process.ts");
-      const caller = spawn(process.execPath, ["--import", "tsx", script, settings], { stdio: "inherit" });
+      const caller = spawn(process.execPath, [script, settings], { stdio: "inherit" });
       await progressCharged().finally(() => caller.kill("SIGKILL"));
       await once(caller, "exit");
       await holdfast.advanceMs(180_000);

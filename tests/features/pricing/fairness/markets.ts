@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import crons from "../../../../convex/crons.ts";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue } from "../../../../lib/emulators/kinde/catalogue.ts";
 import { openProduct } from "../../../helpers/product.ts";
 import { openPreparedShop, successUrl } from "../../../helpers/stripe-shop.ts";
 import { buildOnce, saveTemplate } from "../../../helpers/templates.ts";
@@ -150,7 +150,7 @@ async function openStripe(): Promise<Market> {
 }
 
 async function openKinde(): Promise<Market> {
-  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const catalogue = defaultCatalogue();
   for (const [key, terms] of Object.entries(KINDE_PLANS)) {
     const features = [{ key: "tokens", name: "Tokens", metered: true, unitAmountCents: 0, ...terms }];
     catalogue.plans.push({ key, name: key, monthlyPriceCents: key === "flat" ? 3000 : 0, features });

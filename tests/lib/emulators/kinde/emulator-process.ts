@@ -63,15 +63,11 @@ function launch(options: Options, env: Record<string, string>) {
   const words = Object.entries(all).flatMap(([name, value]) =>
     value === true ? [`--${name}`] : [`--${name}`, value],
   );
-  const child: ChildProcess = spawn(
-    process.execPath,
-    ["--import", "tsx", "lib/emulators/kinde/main.ts", ...words],
-    {
-      cwd: REPOSITORY,
-      env: { PATH: process.env["PATH"], NODE_ENV: "test", ...EMULATOR_ENV, ...env },
-      stdio: ["ignore", "pipe", "pipe"],
-    },
-  );
+  const child: ChildProcess = spawn(process.execPath, ["lib/emulators/kinde/main.ts", ...words], {
+    cwd: REPOSITORY,
+    env: { PATH: process.env["PATH"], NODE_ENV: "test", ...EMULATOR_ENV, ...env },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   const parts: string[] = [];
   for (const stream of [child.stdout!, child.stderr!]) {
     stream.on("data", (chunk: Buffer) => parts.push(chunk.toString()));

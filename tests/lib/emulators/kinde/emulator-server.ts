@@ -1,11 +1,7 @@
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  DEFAULT_CATALOGUE_FILE,
-  readCatalogue,
-  type Catalogue,
-} from "../../../../lib/emulators/kinde/catalogue.ts";
+import { defaultCatalogue, type Catalogue } from "../../../../lib/emulators/kinde/catalogue.ts";
 import { readConfig } from "../../../../lib/emulators/kinde/config.ts";
 import { openKeys } from "../../../../lib/emulators/kinde/keys.ts";
 import { startEmulator } from "../../../../lib/emulators/kinde/server.ts";
@@ -60,7 +56,7 @@ function newStateFile(): string {
 
 /** The default catalogue, in which Pro starts with a trial. */
 export function catalogueWithTrial(trialDays: number): Catalogue {
-  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const catalogue = defaultCatalogue();
   const plans = catalogue.plans.map((plan) =>
     plan.key === "customer_pro_plan" ? { ...plan, trialDays } : plan,
   );
@@ -76,7 +72,7 @@ export async function openEmulator(
   const reports: unknown[] = [];
   const running = await startEmulator({
     config: readConfig({ ...EMULATOR_ENV, ...options.env }),
-    catalogue: options.catalogue ?? readCatalogue(DEFAULT_CATALOGUE_FILE),
+    catalogue: options.catalogue ?? defaultCatalogue(),
     storage,
     host: "127.0.0.1",
     port: 0,

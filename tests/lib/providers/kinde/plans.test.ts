@@ -1,10 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  chooseCatalogue,
-  DEFAULT_CATALOGUE_FILE,
-  findPlan,
-  readCatalogue,
-} from "../../../../lib/emulators/kinde/catalogue.ts";
+import { chooseCatalogue, defaultCatalogue, findPlan } from "../../../../lib/emulators/kinde/catalogue.ts";
 import { configuredKindePlans, DEFAULT_KINDE_PLANS } from "../../../../lib/providers/kinde/plans.ts";
 import { serverSettingsErrors } from "../../../../lib/server/web-environment.ts";
 
@@ -71,9 +66,9 @@ test("customers who signed up before the plans were configured keep their built-
 });
 
 test("a catalogue keeps the plans that are no longer listed", () => {
-  expect(chooseCatalogue(DEFAULT_CATALOGUE_FILE, setting(DEFAULT_KINDE_PLANS.slice(1)))).toEqual(
-    readCatalogue(DEFAULT_CATALOGUE_FILE),
-  );
+  expect(
+    chooseCatalogue("lib/emulators/kinde/catalogue.json", setting(DEFAULT_KINDE_PLANS.slice(1))),
+  ).toEqual(defaultCatalogue());
 });
 
 test.each([
@@ -83,5 +78,5 @@ test.each([
   [{ clickPrice: "0.01" }, /clicks at 1 cents.* at 0.1 cents/],
 ])("a catalogue that disagrees with the listed %j is rejected", (change, cause) => {
   const env = setting([{ ...DEFAULT_KINDE_PLANS[2], ...change }]);
-  expect(() => chooseCatalogue(DEFAULT_CATALOGUE_FILE, env)).toThrow(cause);
+  expect(() => chooseCatalogue("lib/emulators/kinde/catalogue.json", env)).toThrow(cause);
 });

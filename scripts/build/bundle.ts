@@ -1,20 +1,31 @@
-// Plain JavaScript, because start.mjs bundles the supervisor without a TypeScript loader.
 import { createHash, randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 
-/**
- * The path of the supervisor's bundle. It is in .next/cache because `next build` empties the rest of .next, possibly
- * just as another `npm start` is about to load the bundle.
- */
-export const SUPERVISOR_BUNDLE = ".next/cache/holdfast-start.mjs";
+const ESBUILD_OPTIONS = {
+  bundle: true,
+  packages: "external",
+  platform: "node",
+  target: "node26",
+  format: "esm",
+  logLevel: "silent",
+} as const;
 
 /** The prefix of a bundle's last line. That line lists the bundle's input files and their hash. */
 const INPUTS_MARK = "// inputs ";
 /** Files that affect every bundle. They hold esbuild's options, esbuild's version and the compiler's settings. */
 const SETTINGS = [
-  "scripts/build/bundle.mjs",
+  "scripts/build/bundle.ts",
   "scripts/build/serve-bundle.ts",
   "node_modules/esbuild/package.json",
   "tsconfig.json",
@@ -22,48 +33,47 @@ const SETTINGS = [
 
 /**
  * Whether `root` is the installed package, which ships the build instead of the app's sources and may be read-only.
- * @param {string} root
  */
-export function isPrebuilt(root) {
+export function isPrebuilt(root: string): boolean {
   return !existsSync(join(root, "app")) && existsSync(join(root, ".next/BUILD_ID"));
 }
 
 /**
- * Bundles the supervisor without the demo, which runs from its sources.
- * @param {string} root
+ * Bundles the `holdfast` command for the package, because Node runs no TypeScript under node_modules. Each command is a
+ * separate file, so that `holdfast backup` does not load the packages of `holdfast start --demo`.
  */
-export function bundleSupervisor(root) {
-  bundle(root, "scripts/start.ts", SUPERVISOR_BUNDLE, ["./demo/demo.ts"]);
+export function bundleCommands(root: string): void {
+  const folder = join(root, ".next/holdfast");
+  for (const name of globSync("command*.mjs", { cwd: folder })) rmSync(join(folder, name));
+  loadEsbuild().buildSync({
+    ...ESBUILD_OPTIONS,
+    entryPoints: ["scripts/command.ts"],
+    absWorkingDir: root,
+    outdir: folder,
+    splitting: true,
+    chunkNames: "command-[name]-[hash]",
+    outExtension: { ".js": ".mjs" },
+  });
 }
 
 /**
  * Writes `entry` and its imports, except packages, to one file. Both paths are relative to `root`. The file is replaced
  * atomically, and only if one of its inputs has changed, so a built checkout can be read-only.
- * @param {string} root
- * @param {string} entry
- * @param {string} output
- * @param {string[]} [external] other imports to leave out
  */
-export function bundle(root, entry, output, external = []) {
+export function bundle(root: string, entry: string, output: string): void {
   const file = join(root, output);
   if (isCurrent(root, file)) return;
   const startedAtMs = Date.now();
   const { outputFiles, metafile } = loadEsbuild().buildSync({
+    ...ESBUILD_OPTIONS,
     entryPoints: [join(root, entry)],
     absWorkingDir: root,
     outfile: file,
-    bundle: true,
     write: false,
     metafile: true,
-    packages: "external",
-    external,
-    platform: "node",
-    target: "node26",
-    format: "esm",
     // An inline source map always matches its code, even when two starts write the bundle at once.
     sourcemap: "inline",
     sourcesContent: false,
-    logLevel: "silent",
   });
   const paths = Object.keys(metafile.inputs);
   const inputs = { paths, hash: hashFiles(root, paths) };
@@ -82,10 +92,8 @@ export function bundle(root, entry, output, external = []) {
 /**
  * Whether the bundle was built from the current contents of its input files. Hashing the files is ten times faster than
  * bundling them.
- * @param {string} root
- * @param {string} file
  */
-function isCurrent(root, file) {
+function isCurrent(root: string, file: string): boolean {
   const text = existsSync(file) ? readFileSync(file, "utf8") : "";
   const start = text.lastIndexOf(`\n${INPUTS_MARK}`);
   if (start < 0 || !text.endsWith("}\n")) return false;
@@ -93,11 +101,7 @@ function isCurrent(root, file) {
   return hash === hashFiles(root, paths);
 }
 
-/**
- * @param {string} root
- * @param {string[]} paths
- */
-function hashFiles(root, paths) {
+function hashFiles(root: string, paths: string[]): string {
   const hash = createHash("sha256");
   for (const path of [...SETTINGS, ...paths]) {
     const content = existsSync(join(root, path)) ? readFileSync(join(root, path)) : null;
@@ -109,9 +113,8 @@ function hashFiles(root, paths) {
 /**
  * Loads esbuild without worker threads. By default, `buildSync` keeps a thread and an esbuild process alive until the
  * caller exits. The variable is set only while esbuild loads, so that child processes do not inherit it.
- * @returns {typeof import("esbuild")}
  */
-function loadEsbuild() {
+function loadEsbuild(): typeof import("esbuild") {
   process.env.ESBUILD_WORKER_THREADS = "0";
   try {
     return createRequire(import.meta.url)("esbuild");

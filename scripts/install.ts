@@ -1,13 +1,12 @@
 // Runs before `npm start`, and with --dev before `npm test`: installs a checkout's dependencies if they are missing or
-// outdated. It must load without them, so it imports no package and no TypeScript.
+// outdated. It must load without them, so it imports no package.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isPrebuilt } from "./build/bundle.mjs";
-import { CliError, runMain } from "./support/cli.mjs";
+import { CliError, runMain } from "./support/cli.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 /** npm writes this list of packages last, so an interrupted `npm ci` leaves none. */
@@ -19,12 +18,12 @@ const LOCK = join(ROOT, ".holdfast-install.lock");
 const POLL_INTERVAL_MS = 250;
 /** An install takes several minutes on a slow connection. */
 const WAIT_FOR_OTHER_MS = 30 * 60_000;
-const SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"]);
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** @typedef {Record<string, { version?: string }>} Packages npm's entries, by folder */
+/** Npm's entries, by folder. */
+type Packages = Record<string, { version?: string }>;
 
-/** @param {string[]} argv */
-async function main(argv) {
+async function main(argv: string[]): Promise<number> {
   const needsDev = argv.includes("--dev");
   if (!isNpmCheckout() || isInstalled(needsDev)) return 0;
   await takeLock();
@@ -37,13 +36,12 @@ async function main(argv) {
   }
 }
 
-function isNpmCheckout() {
-  const has = (/** @type {string} */ name) => existsSync(join(ROOT, name));
-  return !isPrebuilt(ROOT) && has("package-lock.json") && !OTHER_MANAGERS.some(has);
+function isNpmCheckout(): boolean {
+  const has = (name: string) => existsSync(join(ROOT, name));
+  return has("package-lock.json") && !OTHER_MANAGERS.some(has);
 }
 
-/** @param {boolean} needsDev */
-function isInstalled(needsDev) {
+function isInstalled(needsDev: boolean): boolean {
   const { dependencies, devDependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
   const recorded = readRecord() ?? {};
   if (isOutdated(recorded)) return false;
@@ -55,9 +53,8 @@ function isInstalled(needsDev) {
 /**
  * Whether the lockfile has another version of an installed package, as after a pull. It can also drop a nested copy, so
  * that its parent uses a newer one. Packages that npm omitted or that the user added are not compared.
- * @param {Packages} recorded
  */
-function isOutdated(recorded) {
+function isOutdated(recorded: Packages): boolean {
   const locked = readLockfile();
   return Object.entries(recorded).some(([folder, { version }]) => {
     const topFolder = folder.replace(/\/node_modules\/.*/, "");
@@ -65,8 +62,7 @@ function isOutdated(recorded) {
   });
 }
 
-/** @returns {Packages} */
-function readLockfile() {
+function readLockfile(): Packages {
   try {
     return JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")).packages ?? {};
   } catch (cause) {
@@ -76,8 +72,10 @@ function readLockfile() {
   }
 }
 
-/** @returns {Packages | null} the installed packages, or null if no install has finished */
-function readRecord() {
+/**
+ * @returns the installed packages, or null if no install has finished
+ */
+function readRecord(): Packages | null {
   try {
     return JSON.parse(readFileSync(RECORD, "utf8")).packages;
   } catch (error) {
@@ -86,8 +84,7 @@ function readRecord() {
   }
 }
 
-/** @param {boolean} needsDev */
-async function install(needsDev) {
+async function install(needsDev: boolean): Promise<void> {
   // A server may be running on a finished install, such as one with --omit=dev, so add to it instead of deleting it.
   const action = readRecord() === null ? ["ci"] : ["install", "--no-save"];
   // The build needs the dev dependencies too, and npm omits them if NODE_ENV is production.
@@ -117,7 +114,7 @@ async function install(needsDev) {
 }
 
 /** Waits while another terminal installs, because two installs would delete each other's files. */
-async function takeLock() {
+async function takeLock(): Promise<void> {
   for (let waitedMs = 0; waitedMs < WAIT_FOR_OTHER_MS; waitedMs += POLL_INTERVAL_MS) {
     try {
       return symlinkSync(String(process.pid), LOCK);
@@ -135,7 +132,7 @@ async function takeLock() {
 }
 
 /** Removes the lock if its owner was killed. Returns whether the lock is gone. */
-function removeLockIfStale() {
+function removeLockIfStale(): boolean {
   try {
     const pid = Number(readlinkSync(LOCK));
     // A restarted container can give this process the ID of the killed one.
@@ -150,9 +147,8 @@ function removeLockIfStale() {
   return true;
 }
 
-/** @param {unknown} error */
-function codeOf(error) {
-  return /** @type {NodeJS.ErrnoException} */ (error).code;
+function codeOf(error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException).code;
 }
 
 await runMain("holdfast", main);

@@ -2,29 +2,35 @@
 // the ledger.
 import http from "node:http";
 import https from "node:https";
-import { CliError } from "../support/cli.mjs";
+import { CliError } from "../support/cli.ts";
 
-/**
- * @typedef {object} ClickTally
- * @property {number} sent
- * @property {Set<number>} redirected the numbers of the clicks that got a 302
- * @property {number[]} responseMs the response time of each redirected click
- * @property {string[]} faults a description of each of the first few failures
- */
+export interface ClickTally {
+  sent: number;
+  /** The numbers of the clicks that got a 302. */
+  redirected: Set<number>;
+  /** The response time of each redirected click. */
+  responseMs: number[];
+  /** A description of each of the first few failures. */
+  faults: string[];
+}
 
-/**
- * @typedef {{units: number, origin: {class?: string, rule?: string, referrer?: string | null}}} EntryLine
- */
+type EntryLine = {
+  units: number;
+  origin: { class?: string; rule?: string; referrer?: string | null };
+};
 
-/**
- * This run's clicks in the ledger.
- * @typedef {object} Recorded
- * @property {number} rows
- * @property {number} billable the number of billable rows
- * @property {number} overCap the number of rows that are not billable because the link had reached its cap
- * @property {Set<string>} rules the rules that made the other rows non-billable
- * @property {Set<number>} numbers the numbers of the clicks that have a row
- */
+/** This run's clicks in the ledger. */
+export interface Recorded {
+  rows: number;
+  /** The number of billable rows. */
+  billable: number;
+  /** The number of rows that are not billable because the link had reached its cap. */
+  overCap: number;
+  /** The rules that made the other rows non-billable. */
+  rules: Set<string>;
+  /** The numbers of the clicks that have a row. */
+  numbers: Set<number>;
+}
 
 /** The number of failures to keep, which is enough for a diagnosis without printing a line per click. */
 const FAILURES_KEPT = 5;
@@ -40,42 +46,43 @@ const BROWSER_HEADERS = {
   "sec-fetch-dest": "document",
 };
 
-/** @returns {ClickTally} */
-export function emptyClickTally() {
+export function emptyClickTally(): ClickTally {
   return { sent: 0, redirected: new Set(), responseMs: [], faults: [] };
 }
 
-/** @returns {Recorded} */
-export function emptyRecordedClicks() {
+export function emptyRecordedClicks(): Recorded {
   return { rows: 0, billable: 0, overCap: 0, rules: new Set(), numbers: new Set() };
 }
 
 /**
  * Returns the start of each click's referrer. The server generates a click's key, so only the referrer identifies the
  * click in the ledger.
- * @param {string} runId
  */
-export function refererPrefix(runId) {
+export function refererPrefix(runId: string): string {
   return `https://load.example/${runId}/`;
 }
 
-/**
- * @param {{url: string, connections: number, timeoutMs: number}} options
- */
-export function createClickClient({ url, connections, timeoutMs }) {
+export function createClickClient({
+  url,
+  connections,
+  timeoutMs,
+}: {
+  url: string;
+  connections: number;
+  timeoutMs: number;
+}) {
   const transport = url.startsWith("https:") ? https : http;
   const agent = new transport.Agent({
     keepAlive: true,
     maxSockets: connections,
     maxFreeSockets: connections,
   });
-  /**
-   * @param {string} path
-   * @param {Record<string, string>} headers
-   * @param {(response: http.IncomingMessage) => void} onResponse
-   * @returns {Promise<void>} resolves at the end of the response
-   */
-  const get = (path, headers, onResponse) =>
+  /** Resolves at the end of the response. */
+  const get = (
+    path: string,
+    headers: Record<string, string>,
+    onResponse: (response: http.IncomingMessage) => void,
+  ): Promise<void> =>
     new Promise((resolve, reject) => {
       const request = transport.get(`${url}${path}`, { agent, headers }, (response) => {
         onResponse(response);
@@ -90,8 +97,7 @@ export function createClickClient({ url, connections, timeoutMs }) {
       const timer = setTimeout(() => {
         request.destroy(Object.assign(new Error("timeout"), { code: TIMEOUT_CODE }));
       }, timeoutMs);
-      /** @param {Error} error */
-      function fail(error) {
+      function fail(error: Error): void {
         clearTimeout(timer);
         reject(error);
       }
@@ -101,22 +107,18 @@ export function createClickClient({ url, connections, timeoutMs }) {
   return {
     close: () => agent.destroy(),
 
-    /**
-     * Opens every connection with a health check before timing starts. See `openConnections` in load.mjs.
-     * @param {number} count
-     */
-    async open(count) {
+    /** Opens every connection with a health check before timing starts. See `openConnections` in load.mjs. */
+    async open(count: number) {
       await Promise.all(
         Array.from({ length: count }, () => get("/api/health", {}, (response) => response.resume())),
       );
     },
 
-    /**
-     * Sends one click. It is never retried, because a retry would count as another click.
-     * @param {ClickTally} tally
-     * @param {{code: string, runId: string, number: number}} click
-     */
-    async follow(tally, { code, runId, number }) {
+    /** Sends one click. It is never retried, because a retry would count as another click. */
+    async follow(
+      tally: ClickTally,
+      { code, runId, number }: { code: string; runId: string; number: number },
+    ) {
       let status = 0;
       const referer = `${refererPrefix(runId)}${number}`;
       const sentAtMs = performance.now();
@@ -136,10 +138,12 @@ export function createClickClient({ url, connections, timeoutMs }) {
 
     /**
      * Reads this run's rows in one cycle from the NDJSON export, which is streamed and never held in memory.
-     * @param {{cycle: string, token: string, runId: string}} from
-     * @param {Recorded} recorded the totals that the rows are added to
+     * @param recorded the totals that the rows are added to
      */
-    async readRows({ cycle, token, runId }, recorded) {
+    async readRows(
+      { cycle, token, runId }: { cycle: string; token: string; runId: string },
+      recorded: Recorded,
+    ) {
       const prefix = refererPrefix(runId);
       const path = `/api/v1/usage/entries?format=ndjson&feature=clicks&all=true&cycle=${cycle}`;
       let status = 0;
@@ -147,7 +151,7 @@ export function createClickClient({ url, connections, timeoutMs }) {
       await get(path, { authorization: `Bearer ${token}` }, (response) => {
         status = response.statusCode ?? 0;
         response.setEncoding("utf8");
-        response.on("data", (/** @type {string} */ chunk) => {
+        response.on("data", (chunk: string) => {
           const lines = (rest + chunk).split("\n");
           rest = lines.pop() ?? "";
           // Any other status has an error body instead of rows.
@@ -159,14 +163,8 @@ export function createClickClient({ url, connections, timeoutMs }) {
   };
 }
 
-/**
- * @param {string} line
- * @param {string} prefix
- * @param {Recorded} recorded
- */
-function addRow(line, prefix, recorded) {
-  /** @type {EntryLine} */
-  const { units, origin } = JSON.parse(line);
+function addRow(line: string, prefix: string, recorded: Recorded): void {
+  const { units, origin }: EntryLine = JSON.parse(line);
   if (!origin.referrer?.startsWith(prefix)) return;
   recorded.rows++;
   if (units > 0) recorded.billable++;
@@ -175,8 +173,7 @@ function addRow(line, prefix, recorded) {
   recorded.numbers.add(Number(origin.referrer.slice(prefix.length)));
 }
 
-/** @param {unknown} error */
-function errorText(error) {
+function errorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return "code" in error ? `no response (${String(error.code)})` : error.message;
 }

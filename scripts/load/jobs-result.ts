@@ -1,33 +1,35 @@
 // Compares a job load run's results with the expected ones. Every job holds its estimate and spends all of it, so the
 // started, refused and spent totals follow from the options alone, in any order of the jobs.
-import { formatTable } from "../support/progress.mjs";
-import { quantile, rounded } from "../support/statistics.mjs";
+import { formatTable } from "../support/progress.ts";
+import { quantile, rounded } from "../support/statistics.ts";
+import type { Tally } from "./jobs.ts";
 
-/** @import { Tally } from "./jobs.mjs" */
+export type Usage = { usedUnits: number; heldUnits: number; limit: { limitUnits: number | null } | null };
+export type Result = ReturnType<typeof summarizeJobRun>;
+export type Expected = { started: number; refused: number; spent: number };
 
-/** @typedef {{usedUnits: number, heldUnits: number, limit: {limitUnits: number | null} | null}} Usage */
-/** @typedef {ReturnType<typeof summarizeJobRun>} Result */
-/** @typedef {{started: number, refused: number, spent: number}} Expected */
-
-/**
- * Returns the expected totals for an account with no earlier usage.
- * @param {{jobs: number, estimate: number, limit: number}} options
- * @returns {Expected}
- */
-export function expectedNewAccountTotals({ jobs, estimate, limit }) {
+/** Returns the expected totals for an account with no earlier usage. */
+export function expectedNewAccountTotals({
+  jobs,
+  estimate,
+  limit,
+}: {
+  jobs: number;
+  estimate: number;
+  limit: number;
+}): Expected {
   const started = Math.min(jobs, Math.floor(limit / estimate));
   return { started, refused: jobs - started, spent: started * estimate };
 }
 
-/**
- * @param {Tally} tally
- * @param {Usage} before
- * @param {Usage} after
- * @param {number} seconds
- * @param {number} requests
- */
-export function summarizeJobRun(tally, before, after, seconds, requests) {
-  const startMs = (/** @type {number} */ share) => {
+export function summarizeJobRun(
+  tally: Tally,
+  before: Usage,
+  after: Usage,
+  seconds: number,
+  requests: number,
+) {
+  const startMs = (share: number) => {
     const value = quantile(tally.startMs, share);
     return value === null ? null : rounded(value);
   };
@@ -46,8 +48,7 @@ export function summarizeJobRun(tally, before, after, seconds, requests) {
   };
 }
 
-/** @param {Result} result */
-export function formatJobReport(result) {
+export function formatJobReport(result: Result): string {
   return formatTable([
     ["started", result.started],
     ["refused", result.refused],
@@ -63,19 +64,17 @@ export function formatJobReport(result) {
   ]);
 }
 
-/** @param {number | null} value */
-function msText(value) {
+function msText(value: number | null): string {
   return value === null ? "-" : `${value} ms`;
 }
 
-/**
- * @param {Result} result
- * @param {Usage} after
- * @param {Partial<Expected>} expected
- */
-export function findJobRunProblems(result, { usedUnits }, expected) {
+export function findJobRunProblems(
+  result: Result,
+  { usedUnits }: Usage,
+  expected: Partial<Expected>,
+): string[] {
   const { failed, held, limit } = result;
-  const names = /** @type {const} */ (["started", "refused", "spent"]);
+  const names = ["started", "refused", "spent"] as const;
   const problems = names.flatMap((name) => {
     const wanted = expected[name];
     return wanted === undefined || wanted === result[name]

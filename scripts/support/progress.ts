@@ -5,17 +5,14 @@ const REDRAW_EVERY_MS = 100;
 
 /**
  * Creates a progress bar on stderr, so that it never mixes with results. It prints nothing unless stderr is a terminal.
- * @param {number} total
- * @param {NodeJS.WriteStream} [stream]
  */
-export function progressBar(total, stream = process.stderr) {
+export function progressBar(
+  total: number,
+  stream: NodeJS.WriteStream = process.stderr,
+): { show(done: number, note: string): void; clear(): void } {
   let drawnAtMs = 0;
   return {
-    /**
-     * @param {number} done
-     * @param {string} note
-     */
-    show(done, note) {
+    show(done: number, note: string) {
       const nowMs = performance.now();
       if (!stream.isTTY || (done < total && nowMs - drawnAtMs < REDRAW_EVERY_MS)) return;
       drawnAtMs = nowMs;
@@ -28,23 +25,18 @@ export function progressBar(total, stream = process.stderr) {
   };
 }
 
-/**
- * @param {number} done
- * @param {number} total
- */
-export function formatProgressBar(done, total) {
+export function formatProgressBar(done: number, total: number): string {
   const filled = total === 0 ? BAR_WIDTH : Math.floor((done / total) * BAR_WIDTH);
   return `[${"#".repeat(filled)}${"-".repeat(BAR_WIDTH - filled)}] ${done}/${total}`;
 }
 
-/**
- * An indented table. Columns after the first `leftColumns` are right-aligned.
- * @param {readonly (readonly (string | number)[])[]} rows
- * @param {number} [leftColumns]
- */
-export function formatTable(rows, leftColumns = 1) {
+/** An indented table. Columns after the first `leftColumns` are right-aligned. */
+export function formatTable(
+  rows: readonly (readonly (string | number)[])[],
+  leftColumns: number = 1,
+): string {
   const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => String(row[at]).length)));
-  const pad = (/** @type {string | number} */ cell, /** @type {number} */ at) =>
+  const pad = (cell: string | number, at: number) =>
     String(cell)[at < leftColumns ? "padEnd" : "padStart"](widths[at] ?? 0);
   return rows.map((row) => `  ${row.map(pad).join("  ")}`.trimEnd()).join("\n");
 }

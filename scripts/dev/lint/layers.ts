@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
-const THIS_FILE = "scripts/dev/lint/layers.mjs";
+const THIS_FILE = "scripts/dev/lint/layers.ts";
 
 const PRODUCT = ["shared", "sdk", "rules", "providers", "server", "doctor"];
 /** Local replacements for Convex, Kinde and Stripe. Only scripts and tests may import both these and the product. */
@@ -42,25 +42,18 @@ const TREES = [
   { prefix: "app/components/", layers: COMPONENT_LAYERS },
 ];
 
-/** @param {string} path */
-const isStandIn = (path) => STAND_INS.some((folder) => path.startsWith(`lib/${folder}/`));
+const isStandIn = (path: string) => STAND_INS.some((folder) => path.startsWith(`lib/${folder}/`));
 
-/**
- * The folder of app/ that contains the path, such as "ops". Undefined for any other path.
- * @param {string} path
- */
-const appFolder = (path) => /^app\/([^/]+)\//.exec(path)?.[1];
+/** The folder of app/ that contains the path, such as "ops". Undefined for any other path. */
+const appFolder = (path: string) => /^app\/([^/]+)\//.exec(path)?.[1];
 
 const ENTRY_FILE = /^convex\/(?!(?:_generated|lib|model|tables)\/|schema(?:\.ts)?$)/;
 
 /**
  * Returns the reason why `file` may not import `target`, or null if it may. Both paths are relative to the repository's
  * root.
- * @param {string} file
- * @param {string} target
- * @returns {string | null}
  */
-export function layerError(file, target) {
+export function layerError(file: string, target: string): string | null {
   if (target.startsWith("scripts/dev/") && !file.startsWith("scripts/dev/"))
     return "Only tools and tests may import scripts/dev, which is not in the package.";
   if (file.startsWith("scripts/")) return null;
@@ -87,16 +80,13 @@ export function layerError(file, target) {
   return `${prefix}${own} cannot use ${used}, which is a later layer. See ${THIS_FILE}.`;
 }
 
-/** @param {{ filename: string, report(problem: { node: unknown, message: string }): void }} context */
-function create(context) {
+function create(context: { filename: string; report(problem: { node: unknown; message: string }): void }) {
   const file = relative(ROOT, context.filename);
-  /** @type {(node: unknown, target: string) => void} */
-  const check = (node, target) => {
+  const check: (node: unknown, target: string) => void = (node, target) => {
     const message = layerError(file, target);
     if (message !== null) context.report({ node, message });
   };
-  /** @param {{ source?: { value?: string } | null }} node */
-  const checkImport = (node) => {
+  const checkImport = (node: { source?: { value?: string } | null }) => {
     const source = node.source?.value ?? "";
     if (source.startsWith(".")) check(node, join(dirname(file), source));
     // The package can import itself by name.
@@ -108,11 +98,12 @@ function create(context) {
     ImportExpression: checkImport,
     ExportNamedDeclaration: checkImport,
     ExportAllDeclaration: checkImport,
-    /** @param {{ property: { name: string } }} node */
-    'MemberExpression[object.object.name="internal"][object.property.name="model"]': (node) =>
-      check(node, `convex/model/${node.property.name}`),
-    /** @param {unknown} node */
-    'CallExpression[callee.property.name=/^(query|insert)$/][arguments.0.value="reviews"]': (node) => {
+    'MemberExpression[object.object.name="internal"][object.property.name="model"]': (node: {
+      property: { name: string };
+    }) => check(node, `convex/model/${node.property.name}`),
+    'CallExpression[callee.property.name=/^(query|insert)$/][arguments.0.value="reviews"]': (
+      node: unknown,
+    ) => {
       if (file.startsWith("convex/") && !file.startsWith("convex/model/reviews/"))
         context.report({ node, message: "Read and write reviews through convex/model/reviews." });
     },

@@ -5,23 +5,45 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { HoldfastConnectionError } from "../../lib/sdk/errors.ts";
 import { jsonHeaders, send } from "../../lib/sdk/transport.ts";
-import { CliError } from "./cli.mjs";
+import { CliError } from "./cli.ts";
 import { createPool } from "./http-pool.ts";
 
-/**
- * @typedef {{status: number, body: any, retryAfterMs: number | null}} Answer  `body` is the parsed JSON, or the text
- * @typedef {{method: "GET" | "POST" | "PUT" | "DELETE", path: string, token: string, body?: unknown, retrySeconds?: number, busySeconds?: number}} Call
- * @typedef {{call(request: Call): Promise<Answer>, close(): void, readonly url: string, readonly requests: number}} ApiClient
- */
+/** A response's parsed JSON, or its text. */
+// oxlint-disable-next-line typescript/no-explicit-any -- each script reads the fields of its own endpoints
+type Body = any;
+
+export type Answer = { status: number; body: Body; retryAfterMs: number | null };
+export type Call = {
+  method: "GET" | "POST" | "PUT" | "DELETE";
+  path: string;
+  token: string;
+  body?: unknown;
+  retrySeconds?: number;
+  busySeconds?: number;
+};
+export type ApiClient = {
+  call(request: Call): Promise<Answer>;
+  close(): void;
+  readonly url: string;
+  readonly requests: number;
+};
 
 /**
  * `retrySeconds` is how long a call is retried after connection errors, 408, 502, 503 and 504. A call can override it.
  * Only use retries for calls that are safe to send twice. A call with `busySeconds` is instead retried only while the
  * server has not taken it: after a 429 or a refused connection.
- * @param {{url: string, connections: number, timeoutMs: number, retrySeconds?: number}} options
- * @returns {ApiClient}
  */
-export function createApiClient({ url, connections, timeoutMs, retrySeconds = 0 }) {
+export function createApiClient({
+  url,
+  connections,
+  timeoutMs,
+  retrySeconds = 0,
+}: {
+  url: string;
+  connections: number;
+  timeoutMs: number;
+  retrySeconds?: number;
+}): ApiClient {
   const pool = createPool(url, connections);
   const closed = new AbortController();
   setMaxListeners(0, closed.signal);
@@ -50,12 +72,8 @@ export function createApiClient({ url, connections, timeoutMs, retrySeconds = 0 
   };
 }
 
-/**
- * Describes an unexpected response in one line, including the next step if the response suggests one.
- * @param {Call} call
- * @param {Answer} response
- */
-export function describeUnexpectedResponse({ method, path }, { status, body }) {
+/** Describes an unexpected response in one line, including the next step if the response suggests one. */
+export function describeUnexpectedResponse({ method, path }: Call, { status, body }: Answer): string {
   const isObject = typeof body === "object" && body !== null;
   const detail = isObject ? (body.detail ?? body.title ?? body.code) : body;
   const next = isObject && typeof body.next === "string" ? ` ${body.next}` : "";
@@ -64,11 +82,9 @@ export function describeUnexpectedResponse({ method, path }, { status, body }) {
 
 /**
  * Makes a call that must succeed. Throws CliError if the server is unreachable or the status is not 2xx.
- * @param {ApiClient} client
- * @param {Call} call
- * @returns {Promise<any>} the response body
+ * @returns the response body
  */
-export async function callOrThrow(client, call) {
+export async function callOrThrow(client: ApiClient, call: Call): Promise<Body> {
   let response;
   try {
     response = await client.call(call);
@@ -94,12 +110,14 @@ const OPENING_RETRY_SECONDS = 10;
 
 /**
  * Makes a read that precedes a measurement, and retries it for at least `OPENING_RETRY_SECONDS`.
- * @param {ApiClient} client
- * @param {string} path
- * @param {string} token
- * @returns {Promise<any>} the response body
+ * @returns the response body
  */
-export function openingRead(client, path, token, retrySeconds = 0) {
+export function openingRead(
+  client: ApiClient,
+  path: string,
+  token: string,
+  retrySeconds: number = 0,
+): Promise<Body> {
   return callOrThrow(client, {
     method: "GET",
     path,
@@ -108,16 +126,16 @@ export function openingRead(client, path, token, retrySeconds = 0) {
   });
 }
 
-/**
- * Returns the given operator key, or else reads it from the local data directory.
- * @param {{operatorKey: string | undefined, dataDir: string, otherwise?: string}} from
- * @returns {string}
- */
+/** Returns the given operator key, or else reads it from the local data directory. */
 export function readOperatorKey({
   operatorKey,
   dataDir,
   otherwise = "pass --operator-key, --data-dir or --api-key",
-}) {
+}: {
+  operatorKey: string | undefined;
+  dataDir: string;
+  otherwise?: string;
+}): string {
   if (operatorKey !== undefined) return operatorKey;
   const path = join(resolve(dataDir), "operator-key");
   try {

@@ -1,41 +1,59 @@
-// Parses command lines with typed and bounded options, generates their help text, and prints errors as one line. It is
-// plain JavaScript because load.mjs and worker.mjs run without a TypeScript loader.
+// Parses command lines with typed and bounded options, generates their help text, and prints errors as one line.
 import { parseArgs } from "node:util";
-import "../../lib/shared/require-node.mjs";
 
-/**
- * @typedef {{type: "integer", minimum?: number, maximum?: number, default?: number, help: string}} IntegerOption
- * @typedef {{type: "number", minimum?: number, maximum?: number, default?: number, help: string}} NumberOption
- * @typedef {{type: "string", default?: string, positional?: true, multiple?: true, help: string}} StringOption  a positional one is given
- *   without its name, and the values of a multiple one are joined with commas
- * @typedef {{type: "url", default?: string, help: string}} UrlOption
- * @typedef {{type: "duration", default?: number, help: string}} DurationOption  the value is milliseconds
- * @typedef {{type: "boolean", help: string}} BooleanOption
- * @typedef {IntegerOption | NumberOption | StringOption | UrlOption | DurationOption | BooleanOption} OptionSpec
- * @typedef {Record<string, OptionSpec>} OptionSpecs
- */
+type IntegerOption = {
+  type: "integer";
+  minimum?: number;
+  maximum?: number;
+  default?: number;
+  help: string;
+};
+type NumberOption = {
+  type: "number";
+  minimum?: number;
+  maximum?: number;
+  default?: number;
+  help: string;
+};
+/** A positional option is given without its name. The values of a multiple option are joined with commas. */
+type StringOption = {
+  type: "string";
+  default?: string;
+  positional?: true;
+  multiple?: true;
+  help: string;
+};
+type UrlOption = { type: "url"; default?: string; help: string };
+/** The value is milliseconds. */
+type DurationOption = { type: "duration"; default?: number; help: string };
+type BooleanOption = { type: "boolean"; help: string };
+export type OptionSpec =
+  | IntegerOption
+  | NumberOption
+  | StringOption
+  | UrlOption
+  | DurationOption
+  | BooleanOption;
+export type OptionSpecs = Record<string, OptionSpec>;
 
-/**
- * The type of an option's parsed value. It can be undefined unless the option is a boolean or has a default.
- * @template {OptionSpec} O
- * @typedef {O extends BooleanOption ? boolean
- *   : O extends IntegerOption | NumberOption | DurationOption
- *     ? (O extends {default: number} ? number : number | undefined)
- *     : (O extends {default: string} ? string : string | undefined)} OptionValue
- */
+/** The type of an option's parsed value. It can be undefined unless the option is a boolean or has a default. */
+type OptionValue<O extends OptionSpec> = O extends BooleanOption
+  ? boolean
+  : O extends IntegerOption | NumberOption | DurationOption
+    ? O extends { default: number }
+      ? number
+      : number | undefined
+    : O extends { default: string }
+      ? string
+      : string | undefined;
 
-/**
- * @template {OptionSpecs} S
- * @typedef {{[K in keyof S]: OptionValue<S[K]>} & {help: boolean}} Parsed
- */
+export type Parsed<S extends OptionSpecs> = { [K in keyof S]: OptionValue<S[K]> } & { help: boolean };
 
 /** An error that the user can fix. It is printed as one line, and the process exits with `exitCode`. */
 export class CliError extends Error {
-  /**
-   * @param {string} message
-   * @param {{exitCode?: number, cause?: unknown}} [options]
-   */
-  constructor(message, { exitCode = 1, cause } = {}) {
+  readonly exitCode: number;
+
+  constructor(message: string, { exitCode = 1, cause }: { exitCode?: number; cause?: unknown } = {}) {
     super(message, { cause });
     this.name = "CliError";
     this.exitCode = exitCode;
@@ -45,41 +63,33 @@ export class CliError extends Error {
 /** The exit code for an invalid command line. */
 const EXIT_USAGE = 2;
 
-/** @param {string} message */
-export function usageError(message) {
+export function usageError(message: string): CliError {
   return new CliError(message, { exitCode: EXIT_USAGE });
 }
 
 /**
  * Reads `argv` (without node and the script). Names are given and returned in kebab-case, without the dashes.
  * Throws CliError with exit code 2 for an unknown option, a missing value or a value out of bounds.
- * @template {OptionSpecs} const S
- * @param {S} specs
- * @param {readonly string[]} argv
- * @returns {Parsed<S>}
  */
-export function parseOptions(specs, argv) {
+export function parseOptions<const S extends OptionSpecs>(specs: S, argv: readonly string[]): Parsed<S> {
   const raw = rawValues(specs, argv);
-  /** @type {Record<string, unknown>} */
-  const values = { help: raw.help === true };
+  const values: Record<string, unknown> = { help: raw.help === true };
   for (const [name, spec] of Object.entries(specs)) {
     const given = raw[name];
     const text = Array.isArray(given) ? given.join(",") : given;
     if (spec.type === "boolean") values[name] = text === true;
     else values[name] = typeof text === "string" ? parseValue(name, spec, text) : spec.default;
   }
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the loop above is what the type says
-  return /** @type {any} */ (values);
+  return values as Parsed<S>;
 }
 
-/**
- * @param {OptionSpecs} specs
- * @param {readonly string[]} argv
- * @returns {Record<string, string | boolean | (string | boolean)[] | undefined>}
- */
-function rawValues(specs, argv) {
-  /** @type {Record<string, {type: "string" | "boolean", short?: string, multiple?: boolean}>} */
-  const options = { help: { type: "boolean", short: "h" } };
+function rawValues(
+  specs: OptionSpecs,
+  argv: readonly string[],
+): Record<string, string | boolean | (string | boolean)[] | undefined> {
+  const options: Record<string, { type: "string" | "boolean"; short?: string; multiple?: boolean }> = {
+    help: { type: "boolean", short: "h" },
+  };
   for (const [name, spec] of Object.entries(specs)) {
     options[name] = { type: spec.type === "boolean" ? "boolean" : "string", multiple: "multiple" in spec };
   }
@@ -96,12 +106,8 @@ function rawValues(specs, argv) {
   return positional === undefined ? parsed.values : { ...parsed.values, [positional]: first };
 }
 
-/**
- * Shortens a `parseArgs` error, which has several sentences, to one that names the option.
- * @param {unknown} error
- * @param {readonly string[]} argv
- */
-function describeParseError(error, argv) {
+/** Shortens a `parseArgs` error, which has several sentences, to one that names the option. */
+function describeParseError(error: unknown, argv: readonly string[]): string {
   const message = error instanceof Error ? error.message : String(error);
   const option = /'(-[^ '=]+)/.exec(message)?.[1] ?? argv.find((word) => !word.startsWith("-")) ?? "";
   if (message.startsWith("Unknown option")) return `unknown option ${option} (see --help)`;
@@ -111,12 +117,7 @@ function describeParseError(error, argv) {
   return `${option} needs a value`;
 }
 
-/**
- * @param {string} name
- * @param {Exclude<OptionSpec, BooleanOption>} spec
- * @param {string} text
- */
-function parseValue(name, spec, text) {
+function parseValue(name: string, spec: Exclude<OptionSpec, BooleanOption>, text: string): string | number {
   switch (spec.type) {
     case "integer":
       if (!/^-?\d+$/.test(text)) throw usageError(`--${name} must be a whole number, not "${text}"`);
@@ -134,20 +135,18 @@ function parseValue(name, spec, text) {
   }
 }
 
-/**
- * @param {string} name
- * @param {{minimum?: number, maximum?: number}} bounds
- * @param {number} value
- */
-function inBounds(name, { minimum = 0, maximum = Number.MAX_SAFE_INTEGER }, value) {
+function inBounds(
+  name: string,
+  { minimum = 0, maximum = Number.MAX_SAFE_INTEGER }: { minimum?: number; maximum?: number },
+  value: number,
+): number {
   if (value < minimum || value > maximum) {
     throw usageError(`--${name} must be from ${minimum} to ${maximum}, not ${value}`);
   }
   return value;
 }
 
-/** @type {ReadonlyMap<string | undefined, number>} */
-const UNIT_MS = new Map([
+const UNIT_MS: ReadonlyMap<string | undefined, number> = new Map([
   ["ms", 1],
   ["s", 1000],
   ["m", 60_000],
@@ -155,11 +154,7 @@ const UNIT_MS = new Map([
   ["d", 86_400_000],
 ]);
 
-/**
- * @param {string} name
- * @param {string} text
- */
-function parseDuration(name, text) {
+function parseDuration(name: string, text: string): number {
   const match = /^(\d+)(ms|s|m|h|d)$/.exec(text);
   const unitMs = UNIT_MS.get(match?.[2]);
   if (!match || !unitMs) {
@@ -169,10 +164,9 @@ function parseDuration(name, text) {
 }
 
 /**
- * @param {string} name the option or variable, for the error
- * @param {string} text
+ * @param name the option or variable, for the error
  */
-export function parseUrl(name, text) {
+export function parseUrl(name: string, text: string): string {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (!url || (url.protocol !== "http:" && url.protocol !== "https:")) {
     throw usageError(`${name} must be an http or https URL, not "${text}"`);
@@ -182,10 +176,9 @@ export function parseUrl(name, text) {
 
 /**
  * Builds the text of --help.
- * @param {string} usage the command's syntax, followed by its description
- * @param {OptionSpecs} specs
+ * @param usage the command's syntax, followed by its description
  */
-export function helpText(usage, specs) {
+export function helpText(usage: string, specs: OptionSpecs): string {
   const rows = Object.entries(specs).map(([name, spec]) => {
     if ("positional" in spec) return [name.toUpperCase(), spec.help];
     const value = spec.type === "boolean" ? "" : ` <${spec.type}>`;
@@ -202,11 +195,8 @@ export function helpText(usage, specs) {
     : text;
 }
 
-/**
- * Formats an option's default as the user would type it, such as `30s`.
- * @param {Exclude<OptionSpec, BooleanOption>} spec
- */
-function formatDefault(spec) {
+/** Formats an option's default as the user would type it, such as `30s`. */
+function formatDefault(spec: Exclude<OptionSpec, BooleanOption>): string {
   if (spec.type !== "duration") return String(spec.default);
   const ms = Number(spec.default);
   const [unit, unitMs] = [...UNIT_MS].findLast(([, one]) => ms % one === 0) ?? ["ms", 1];
@@ -216,10 +206,9 @@ function formatDefault(spec) {
 /**
  * Runs a script's main function, and uses its result as the exit code. A CliError is printed as one line on stderr. Any
  * other error is a bug, and is printed with its stack trace.
- * @param {string} name the prefix of error messages
- * @param {(argv: string[]) => Promise<number>} main
+ * @param name the prefix of error messages
  */
-export async function runMain(name, main) {
+export async function runMain(name: string, main: (argv: string[]) => Promise<number>): Promise<void> {
   exitOnBrokenPipe();
   try {
     process.exitCode = await main(process.argv.slice(2));
@@ -234,15 +223,13 @@ export async function runMain(name, main) {
   }
 }
 
-/**
- * Parses the command line, then prints the help or runs `main` as `runMain` does.
- * @template {OptionSpecs} const S
- * @param {string} name
- * @param {string} usage
- * @param {S} specs
- * @param {(options: Parsed<S>) => number | Promise<number>} main
- */
-export function runCommand(name, usage, specs, main) {
+/** Parses the command line, then prints the help or runs `main` as `runMain` does. */
+export function runCommand<const S extends OptionSpecs>(
+  name: string,
+  usage: string,
+  specs: S,
+  main: (options: Parsed<S>) => number | Promise<number>,
+): Promise<void> {
   return runMain(name, async (argv) => {
     const options = parseOptions(specs, argv);
     if (!options.help) return await main(options);
@@ -257,7 +244,7 @@ const EXIT_NO_READER = 141;
 let needsReader = true;
 
 /** Keeps the script running after the reader of its output has ended. A server calls this, because its output is a log. */
-export function outliveReader() {
+export function outliveReader(): void {
   needsReader = false;
   // A stream's error is thrown unless it has a listener.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
@@ -267,9 +254,8 @@ export function outliveReader() {
  * Ends the script when the reader of its output closes the pipe, as `| head` does. If the script handles SIGTERM, it
  * shuts down through that handler. Any other write error, such as a full disk under a log file, only loses the line.
  */
-function exitOnBrokenPipe() {
-  /** @param {NodeJS.ErrnoException} error */
-  const onError = (error) => {
+function exitOnBrokenPipe(): void {
+  const onError = (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE" || !needsReader) return;
     needsReader = false;
     if (process.listenerCount("SIGTERM") === 0) process.exit(EXIT_NO_READER);

@@ -5,33 +5,49 @@
 // meter. With a real Kinde tenant, `new` creates no billable customer, and checks the total stored in Holdfast instead.
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createApiClient, callOrThrow, openingRead, readOperatorKey } from "../support/api-client.mjs";
-import { helpText, parseOptions, usageError } from "../support/cli.mjs";
-import { createClickClient, emptyClickTally, emptyRecordedClicks } from "./follow-clicks.mjs";
-import { runInParallel } from "./jobs.mjs";
+import {
+  createApiClient,
+  callOrThrow,
+  openingRead,
+  readOperatorKey,
+  type ApiClient,
+} from "../support/api-client.ts";
+import { helpText, parseOptions, type Parsed, usageError } from "../support/cli.ts";
+import {
+  createClickClient,
+  emptyClickTally,
+  emptyRecordedClicks,
+  type ClickTally,
+  type Recorded,
+} from "./follow-clicks.ts";
+import { runInParallel } from "./jobs.ts";
 import {
   newAccountProblems,
   describeMissingClicks,
   findClickRunProblems,
   formatClickReport,
   summarizeClickRun,
-} from "./clicks-result.mjs";
-import { progressBar } from "../support/progress.mjs";
+  type MeterResult,
+} from "./clicks-result.ts";
+import { progressBar } from "../support/progress.ts";
 import { localServerUrl, runningDataDir } from "../support/server-options.ts";
 
-/** @import { ApiClient } from "../support/api-client.mjs" */
-/** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
-/** @import { MeterResult } from "./clicks-result.mjs" */
-/** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>> & {"data-dir": string}} Options */
-/** @typedef {ReturnType<typeof createClickClient>} Follower */
-/** @typedef {{accountId: string, code: string, token: string, close(): Promise<void>}} Target */
-/**
- * @typedef {{feature: string, cycle: string, ledgerUnits: number, sentUnits: number | null, meterUnits: number | null,
- *   isAtProvider: boolean, verdict: string, cause: string | null}} ReconciledMeter
- */
+type Options = Parsed<typeof OPTIONS> & { "data-dir": string };
+type Follower = ReturnType<typeof createClickClient>;
+type Target = { accountId: string; code: string; token: string; close(): Promise<void> };
+type ReconciledMeter = {
+  feature: string;
+  cycle: string;
+  ledgerUnits: number;
+  sentUnits: number | null;
+  meterUnits: number | null;
+  isAtProvider: boolean;
+  verdict: string;
+  cause: string | null;
+};
 
 const EXIT_INTERRUPTED = 130;
-const OPTIONS = /** @type {const} */ ({
+const OPTIONS = {
   clicks: {
     type: "integer",
     minimum: 1,
@@ -57,7 +73,7 @@ const OPTIONS = /** @type {const} */ ({
     help: "how long to wait for all redirected clicks to reach the ledger",
   },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
-});
+} as const;
 
 /** Passing this instead of a link's code creates a new account with its own link. */
 const NEW = "new";
@@ -66,10 +82,9 @@ const READ_AGAIN_FIRST_MS = 200;
 const READ_AGAIN_MAX_MS = 2000;
 
 /**
- * @param {string} code
- * @param {string[]} argv what follows the code
+ * @param argv what follows the code
  */
-export async function runClickLoadTest(code, argv) {
+export async function runClickLoadTest(code: string, argv: string[]): Promise<number> {
   const given = parseOptions(OPTIONS, argv);
   const options = { ...given, "data-dir": given["data-dir"] ?? runningDataDir(given.url) };
   if (options.help) {
@@ -91,13 +106,7 @@ export async function runClickLoadTest(code, argv) {
   }
 }
 
-/**
- * @param {ApiClient} client
- * @param {Follower} follower
- * @param {string} code
- * @param {Options} options
- */
-async function run(client, follower, code, options) {
+async function run(client: ApiClient, follower: Follower, code: string, options: Options): Promise<number> {
   const operatorKey = readOperatorKey({
     operatorKey: options["operator-key"],
     dataDir: options["data-dir"],
@@ -156,14 +165,14 @@ async function run(client, follower, code, options) {
 
 /**
  * Returns the link to click, and an API key that can read its account. `close` deletes the key if this run created it.
- * @param {ApiClient} client
- * @param {string} operatorKey
- * @param {string} code
- * @param {string | undefined} apiKey
- * @param {string} runId
- * @returns {Promise<Target>}
  */
-async function findTarget(client, operatorKey, code, apiKey, runId) {
+async function findTarget(
+  client: ApiClient,
+  operatorKey: string,
+  code: string,
+  apiKey: string | undefined,
+  runId: string,
+): Promise<Target> {
   const nothing = () => Promise.resolve();
   if (code !== NEW && apiKey !== undefined) {
     const { accountId } = await openingRead(client, "/usage", apiKey);
@@ -188,15 +197,9 @@ async function findTarget(client, operatorKey, code, apiKey, runId) {
   return { accountId, code: link.code, token, close };
 }
 
-/**
- * @param {ApiClient} client
- * @param {string} operatorKey
- * @param {string} runId
- * @returns {Promise<string>}
- */
-async function createAccount(client, operatorKey, runId) {
+async function createAccount(client: ApiClient, operatorKey: string, runId: string): Promise<string> {
   const body = { name: `load ${runId}` };
-  const asOperator = /** @type {const} */ ({ method: "POST", token: operatorKey, body });
+  const asOperator = { method: "POST", token: operatorKey, body } as const;
   const { kindeUserId } = await callOrThrow(client, { ...asOperator, path: "/ops/emulator/users", body: {} });
   if (kindeUserId === null)
     return (await callOrThrow(client, { ...asOperator, path: "/accounts" })).account.id;
@@ -216,37 +219,25 @@ async function createAccount(client, operatorKey, runId) {
   }
 }
 
-/**
- * @param {ApiClient} client
- * @param {string} operatorKey
- * @param {string} code
- * @returns {Promise<string>}
- */
-async function ownerOf(client, operatorKey, code) {
+async function ownerOf(client: ApiClient, operatorKey: string, code: string): Promise<string> {
   const path = `/ops/links?code=${encodeURIComponent(code)}`;
   return (await openingRead(client, path, operatorKey)).accountId;
 }
 
-/**
- * @param {ApiClient} client
- * @param {string} token
- * @returns {Promise<string>}
- */
-async function currentCycle(client, token) {
+async function currentCycle(client: ApiClient, token: string): Promise<string> {
   const page = await openingRead(client, "/usage/entries?limit=1", token);
   return page.cycle.name;
 }
 
-/**
- * Sends the clicks with a progress bar, and stops sending when `signal` aborts.
- * @param {Follower} follower
- * @param {ClickTally} tally
- * @param {Options} options
- * @param {{code: string, runId: string, signal: AbortSignal}} run
- */
-async function followAll(follower, tally, options, { code, runId, signal }) {
+/** Sends the clicks with a progress bar, and stops sending when `signal` aborts. */
+async function followAll(
+  follower: Follower,
+  tally: ClickTally,
+  options: Options,
+  { code, runId, signal }: { code: string; runId: string; signal: AbortSignal },
+): Promise<void> {
   const bar = progressBar(options.clicks);
-  const work = async (/** @type {number} */ index) => {
+  const work = async (index: number) => {
     await follower.follow(tally, { code, runId, number: index + 1 });
     bar.show(tally.sent, `redirected ${tally.redirected.size}`);
   };
@@ -257,13 +248,13 @@ async function followAll(follower, tally, options, { code, runId, signal }) {
 /**
  * Reads this run's clicks from the ledger. Clicks are recorded after their responses, so it polls until every
  * redirected click is there, or until the timeout.
- * @param {Follower} follower
- * @param {{cycles: ReadonlySet<string>, token: string, runId: string}} from
- * @param {ClickTally} tally
- * @param {number} timeoutMs
- * @returns {Promise<Recorded>}
  */
-async function readBack(follower, { cycles, token, runId }, tally, timeoutMs) {
+async function readBack(
+  follower: Follower,
+  { cycles, token, runId }: { cycles: ReadonlySet<string>; token: string; runId: string },
+  tally: ClickTally,
+  timeoutMs: number,
+): Promise<Recorded> {
   const deadlineMs = performance.now() + timeoutMs;
   for (let waitMs = READ_AGAIN_FIRST_MS; ; waitMs = Math.min(waitMs * 2, READ_AGAIN_MAX_MS)) {
     const recorded = emptyRecordedClicks();
@@ -278,25 +269,27 @@ async function readBack(follower, { cycles, token, runId }, tally, timeoutMs) {
  * Reports and reconciles the account. It then sums the account's click meters in the run's cycles, of which there can
  * be several because a plan change adds a meter. In the result, `reported` is the total last sent to those meters. That
  * differs from the summary's `sent`, which counts this run's clicks.
- * @param {ApiClient} client
- * @param {string} operatorKey
- * @param {string} accountId
- * @param {ReadonlySet<string>} cycles
  */
-async function reportAndReconcile(client, operatorKey, accountId, cycles) {
-  const call = { method: /** @type {const} */ ("POST"), token: operatorKey, body: { accountId } };
+async function reportAndReconcile(
+  client: ApiClient,
+  operatorKey: string,
+  accountId: string,
+  cycles: ReadonlySet<string>,
+): Promise<{ result: MeterResult; causes: string[] }> {
+  const call = { method: "POST" as const, token: operatorKey, body: { accountId } };
   await callOrThrow(client, { ...call, path: "/ops/report" });
-  /** @type {{meters: ReconciledMeter[]}} */
-  const response = await callOrThrow(client, { ...call, path: "/ops/reconcile" });
+  const response: { meters: ReconciledMeter[] } = await callOrThrow(client, {
+    ...call,
+    path: "/ops/reconcile",
+  });
   const meters = response.meters.filter(({ feature, cycle }) => feature === "clicks" && cycles.has(cycle));
-  const sum = (/** @type {"ledgerUnits" | "sentUnits" | "meterUnits"} */ name) =>
-    meters.reduce((/** @type {number | null} */ total, meter) => {
+  const sum = (name: "ledgerUnits" | "sentUnits" | "meterUnits") =>
+    meters.reduce((total: number | null, meter) => {
       const units = meter[name];
       return total === null || units === null ? null : total + units;
     }, 0);
   const wrong = meters.filter(({ verdict }) => verdict !== "match");
   return {
-    /** @type {MeterResult} */
     result: {
       ledger: sum("ledgerUnits"),
       reported: sum("sentUnits"),

@@ -1,29 +1,29 @@
 // Summarizes a click load run, and lists its problems.
-import { refererPrefix } from "./follow-clicks.mjs";
-import { formatTable } from "../support/progress.mjs";
-import { quantile, rounded } from "../support/statistics.mjs";
+import { refererPrefix, type ClickTally, type Recorded } from "./follow-clicks.ts";
+import { formatTable } from "../support/progress.ts";
+import { quantile, rounded } from "../support/statistics.ts";
 
-/** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
-
-/**
- * The results of the report and the reconciliation that follow the run.
- * @typedef {{ledger: number | null, reported: number | null, meter: number | null, isAtProvider: boolean,
- *   verdict: string}} MeterResult
- */
-/** @typedef {ReturnType<typeof summarizeClickRun> & MeterResult} Result */
+/** The results of the report and the reconciliation that follow the run. */
+export type MeterResult = {
+  ledger: number | null;
+  reported: number | null;
+  meter: number | null;
+  isAtProvider: boolean;
+  verdict: string;
+};
+export type Result = ReturnType<typeof summarizeClickRun> & MeterResult;
 
 /** The maximum number of missing clicks to list individually. The rest are only counted. */
 const NAMED_MAX = 20;
 
-/**
- * `recorded` and `billable` count ledger rows, so that a click that was recorded twice is visible.
- * @param {ClickTally} tally
- * @param {Recorded} recorded
- * @param {readonly number[]} missing
- * @param {number} seconds
- */
-export function summarizeClickRun(tally, recorded, missing, seconds) {
-  const responseMs = (/** @type {number} */ share) => {
+/** `recorded` and `billable` count ledger rows, so that a click that was recorded twice is visible. */
+export function summarizeClickRun(
+  tally: ClickTally,
+  recorded: Recorded,
+  missing: readonly number[],
+  seconds: number,
+) {
+  const responseMs = (share: number) => {
     const value = quantile(tally.responseMs, share);
     return value === null ? null : rounded(value);
   };
@@ -41,12 +41,10 @@ export function summarizeClickRun(tally, recorded, missing, seconds) {
   };
 }
 
-/** @param {number | null} value */
-const orDash = (value) => value ?? "-";
+const orDash = (value: number | null) => value ?? "-";
 
-/** @param {Result} result */
-export function formatClickReport(result) {
-  const ms = (/** @type {number | null} */ value) => (value === null ? "-" : `${value} ms`);
+export function formatClickReport(result: Result): string {
+  const ms = (value: number | null) => (value === null ? "-" : `${value} ms`);
   return formatTable([
     ["sent", result.sent],
     ["redirected", result.redirected],
@@ -63,11 +61,7 @@ export function formatClickReport(result) {
   ]);
 }
 
-/**
- * @param {Result} result
- * @returns {[string, string | number][]}
- */
-function meterLines({ reported, meter, verdict, isAtProvider }) {
+function meterLines({ reported, meter, verdict, isAtProvider }: Result): [string, string | number][] {
   if (isAtProvider) {
     return [
       ["sent to the meter", orDash(reported)],
@@ -82,23 +76,18 @@ function meterLines({ reported, meter, verdict, isAtProvider }) {
   ];
 }
 
-/**
- * @param {readonly number[]} missing
- * @param {string} runId
- */
-export function describeMissingClicks(missing, runId) {
+export function describeMissingClicks(missing: readonly number[], runId: string): string[] {
   const names = missing
     .slice(0, NAMED_MAX)
     .map((number) => `the click from ${refererPrefix(runId)}${number}`);
   return missing.length > NAMED_MAX ? [...names, `and ${missing.length - NAMED_MAX} more`] : names;
 }
 
-/**
- * @param {Result} result
- * @param {Recorded} recorded
- * @param {readonly string[]} causes
- */
-export function findClickRunProblems({ sent, redirected, lost, verdict }, recorded, causes) {
+export function findClickRunProblems(
+  { sent, redirected, lost, verdict }: Result,
+  recorded: Recorded,
+  causes: readonly string[],
+): string[] {
   const { rows, billable, overCap, rules, numbers } = recorded;
   const problems = [];
   const twice = rows - numbers.size;
@@ -118,9 +107,8 @@ export function findClickRunProblems({ sent, redirected, lost, verdict }, record
 
 /**
  * The extra checks for a new account: every click must be billable, and the ledger's total must equal their number.
- * @param {Result} result
  */
-export function newAccountProblems({ redirected, billable, ledger }) {
+export function newAccountProblems({ redirected, billable, ledger }: Result): string[] {
   const problems = [];
   if (billable !== redirected) problems.push(`${billable} billable, expected ${redirected}`);
   if (ledger !== redirected) problems.push(`${orDash(ledger)} in the ledger's total, expected ${redirected}`);
