@@ -47,7 +47,12 @@ function browserFailuresOf({ specs = [], suites = [] }: BrowserSuite): string[] 
 /**
  * Describes the failures of one test file. A file that fails to load has no failed tests, so it counts as one failure.
  */
-function failuresOf({ name, status, message = "", assertionResults = [] }: JsonTestResult): string[] {
+function failuresOf({
+  name,
+  status,
+  message = "",
+  assertionResults = [],
+}: Partial<JsonTestResult>): string[] {
   const failed = assertionResults.filter((test) => test.status === "failed");
   if (failed.length === 0) return status === "failed" ? [`${name}\n${message}`] : [];
   return failed.map(

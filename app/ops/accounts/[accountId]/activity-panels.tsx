@@ -1,6 +1,5 @@
 "use client";
 
-import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { EntryView } from "../../../../convex/model/statements/entryViews.ts";
