@@ -56,7 +56,7 @@ const differing = (differenceUnits: number | null) => ({
 });
 
 test.each([
-  [[], /^Every meter/],
+  [[], /every meter equaled/],
   [[differing(-500)], /^1 meter .*: \$0.50 under-billed\.$/],
   [
     [differing(-500), differing(1_000), differing(null)],

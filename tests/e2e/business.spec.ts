@@ -119,6 +119,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(locateTableRows(page, "Entries").first()).toContainText("Refunded usage");
   await expectNoDialog(page);
   await expect(refundMistake).toHaveCount(0);
+  await expect(locateTableRows(page, "Entries").getByText("Refunded", { exact: true })).toHaveCount(1);
   await openTab(page, "Statement");
   await expect(region("Statement")).toContainText("$9.00");
   await expect(dialog).toHaveCount(0);

@@ -223,8 +223,9 @@ function Units({ entry }: { entry: EntryView }): ReactNode {
 export function ClassBadge({ entry }: { entry: EntryView }) {
   const { origin } = entry;
   if (origin.kind === "take_back") return <Badge tone="accent">Refund</Badge>;
+  if (entry.isRefunded) return <Badge tone="accent">Refunded</Badge>;
   if (origin.kind === "click") {
-    const { name, tone } = CLICK_CLASSES[entry.isRefunded ? "refunded" : origin.class];
+    const { name, tone } = CLICK_CLASSES[origin.class];
     return <Badge tone={tone}>{name}</Badge>;
   }
   if (origin.kind !== "job" && origin.kind !== "event") return <Badge tone="accent">Correction</Badge>;

@@ -31,7 +31,7 @@ export function ExplanationDialog(props: {
   return (
     <Dialog isForReading isOpen={props.isOpen} onClose={props.onClose} title={titleOf(props.entry)}>
       {props.entry?.isRefunded && (
-        <p className="text-sm font-medium text-accent">This click was later refunded, so it is not billed.</p>
+        <p className="text-sm font-medium text-accent">This usage was later refunded, so it is not billed.</p>
       )}
       {props.entry !== null && (
         <ExplanationNavigator

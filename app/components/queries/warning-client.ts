@@ -23,7 +23,8 @@ export function withToasts<Result>(
   send: () => Promise<Result>,
 ): Promise<Result> {
   const title = `Check ${SUBJECTS[getFunctionName(reference)]?.(args) ?? "this change"}`;
-  return showingWarnings(args, send, (text) => toast.persistent(title, text));
+  // The text is the ID, because saving a plan and putting it on sale can return the same warning.
+  return showingWarnings(args, send, (text) => toast.persistent(title, text, text));
 }
 
 /** The screens' Convex client. It shows the `warnings` that any mutation or action returns. */

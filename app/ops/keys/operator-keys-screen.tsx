@@ -95,7 +95,7 @@ export function OperatorKeysScreen(): ReactNode {
         <SelectField
           label="Role"
           name="role"
-          hint="A read-only key can view the dashboard and collect metrics."
+          hint="A read-only key can collect metrics. On a standalone server, it can also view the dashboard."
         >
           {Object.entries(ROLES).map(([role, label]) => (
             <option key={role} value={role}>

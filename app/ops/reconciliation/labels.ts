@@ -192,7 +192,7 @@ export function describeDifferences(
 ): string {
   if (meters.length === 0)
     return hasRun
-      ? "Every meter equaled its ledger at its last check."
+      ? "At its last check, every meter equaled its ledger or was repaired."
       : "No difference is known. The first full check runs tonight.";
   const moneyOf = (sign: number, word: string): string[] => {
     const amounts = meters.flatMap(({ differenceUnits, price }) => {

@@ -48,7 +48,7 @@ const COLUMNS: readonly Column<Row>[] = [
   },
   { name: "Meter", cell: (row) => <MeterName {...row} /> },
   {
-    name: "Provider",
+    name: "Provider (last check)",
     isNumber: true,
     isDetail: true,
     cell: ({ meter }) => (

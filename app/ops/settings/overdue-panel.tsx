@@ -21,7 +21,7 @@ export function OverduePanel() {
     <Panel
       id="overdue"
       title="Overdue invoices"
-      about="A blocked customer can use only its prepaid balance. A Stripe customer that has never paid gets no grace period."
+      about="After the grace period, an overdue customer can use only its prepaid balance. A Stripe customer that has never paid gets no grace period."
     >
       {settings === undefined ? (
         <Loading what="the setting" rows={2} />
