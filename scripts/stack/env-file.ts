@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { decodeText, EncodingError } from "../../lib/shared/decode-text.ts";
 import { CliError } from "../support/cli.ts";
 import { ROOT } from "../support/root.ts";
 
@@ -70,25 +71,13 @@ export function unknownVariableWarnings(env: Readonly<Record<string, string | un
     .map((name) => `warning: ${name} is not a known setting; check its spelling against .env.example`);
 }
 
-/** Reads a UTF-8 or UTF-16 file, and strips its byte order mark. Throws CliError. */
+/** Reads a file in UTF-8, or in UTF-16 with a byte order mark. Throws CliError. */
 export function readText(file: string): string {
-  let bytes: Buffer;
   try {
-    bytes = readFileSync(file);
+    return decodeText(readFileSync(file));
   } catch (cause) {
+    if (cause instanceof EncodingError)
+      throw new CliError(`${file} ${cause.message}; save it as UTF-8`, { cause });
     throw new CliError(`cannot read ${file}; check the path and permissions`, { cause });
   }
-  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
-  // Reject undecodable text, except in comments, which may be in any encoding. Also reject zero bytes, which appear
-  // when PowerShell appends UTF-16 to a UTF-8 file.
-  if (text.includes("\0") || /^[^#\r\n]*\uFFFD/m.test(text)) {
-    throw new CliError(`the file ${file} is not valid UTF-8 or UTF-16; save it as UTF-8`);
-  }
-  return text;
-}
-
-/** Detects UTF-16 by its byte order mark, or by the zero byte in a first character that is ASCII. */
-function encodingOf([first, second]: Buffer): string {
-  if (first === 0xff || second === 0) return "utf-16le";
-  return first === 0xfe || first === 0 ? "utf-16be" : "utf-8";
 }

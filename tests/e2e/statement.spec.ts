@@ -35,9 +35,14 @@ test("a click on an imported link is priced on the statement and matches the pro
   await openMenuPage(page, "Short links");
   await expect(page.getByText(/mail scanner/)).toBeVisible();
   await page.getByRole("link", { name: "Import CSV" }).click();
-  await page
-    .getByLabel("CSV file")
-    .setInputFiles({ name: "links.csv", mimeType: "text/csv", buffer: Buffer.from(FILE, "utf16le") });
+  const file = { name: "links.csv", mimeType: "text/csv", buffer: Buffer.from(FILE, "utf16le") };
+  await page.getByLabel("CSV file").setInputFiles(file);
+  await expect(page.getByText("Choose its encoding")).toBeVisible();
+  await page.getByLabel("Encoding").selectOption("utf-16le");
+  await expect(page.getByLabel("Ziel")).toBeVisible();
+  await page.getByLabel("CSV file").setInputFiles([]);
+  // The next file is read in the chosen encoding too.
+  await page.getByLabel("CSV file").setInputFiles(file);
   await page.getByLabel("Ziel").selectOption("target");
   await expect(locateTableRows(page, "First rows")).toHaveCount(3);
   await page.getByRole("button", { name: "Import short links" }).click();

@@ -46,7 +46,7 @@ const CLEAN = "# comment\nA=März=1\nB=2\n";
 test.each<[string, string | Buffer]>([
   ["a byte order mark", `\uFEFF${CLEAN}`],
   ["UTF-16", Buffer.from(`\uFEFF${CLEAN}`, "utf16le")],
-  ["big-endian UTF-16 without a mark", Buffer.from(CLEAN, "utf16le").swap16()],
+  ["big-endian UTF-16", Buffer.from(`\uFEFF${CLEAN}`, "utf16le").swap16()],
   ["CRLF and CR", "A=März=1\r\nB=2\r"],
   ["a line of spaces", "A=März=1\n  \t\nB=2"],
   ["export, spaces, quotes and comments", "  export A = 'März=1' # it's\n  # C=3\nB=2 # two\nD= # none"],

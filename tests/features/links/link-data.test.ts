@@ -191,19 +191,16 @@ test("an import reads our own labels and warns about everything that it changes 
 
 const CYRILLIC = Buffer.from([0xd6, 0xe5, 0xed, 0xfb]);
 const refused = (text: string): object => ({ status: 400, detail: expect.stringContaining(text) });
-const warned = (text: string): object => ({
-  warnings: [{ row: null, message: expect.stringContaining(text) }],
-});
 
 test.each([
   ['; charset="Windows-1251"', CYRILLIC, { warnings: [] }, ["Цены"]],
-  ["", CYRILLIC, refused("Windows-1251"), []],
-  ["; charset=utf-8", CYRILLIC, refused("not valid UTF-8"), []],
+  ["", CYRILLIC, refused("charset="), []],
+  ["; charset=utf-8", CYRILLIC, refused("UTF-8"), []],
   ["; charset=unknown", CYRILLIC, refused('"unknown"'), []],
-  ["", Buffer.from("café", "latin1"), warned("Windows-1252"), ["café"]],
-  ["; charset=ISO-8859-1", Buffer.from("Цены"), warned("UTF-8"), ["Цены"]],
+  ["", Buffer.from("café", "latin1"), refused("charset="), []],
+  ["; charset=ISO-8859-1", Buffer.from("café", "latin1"), { warnings: [] }, ["café"]],
 ])(
-  "a target is never silently corrupted by its encoding: text/csv%s (%#)",
+  "a file is read in its declared charset, or else only as UTF-8: text/csv%s (%#)",
   async (charset, path, result, paths) => {
     const ada = await (await openProduct()).customer("ada", {});
     const file = Buffer.concat([Buffer.from("code,target\na,https://shop.test/"), path]);

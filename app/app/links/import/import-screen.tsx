@@ -15,6 +15,7 @@ import {
 import { fileWarnings, readRows } from "../../../../lib/rules/links/import/rows.ts";
 import { type ImportResult, runImport } from "../../../../lib/rules/links/import/run.ts";
 import { IMPORT_BYTES_MAX, readSheet, type Sheet } from "../../../../lib/rules/links/import/sheet.ts";
+import { EncodingError } from "../../../../lib/shared/decode-text.ts";
 import type { ContractError } from "../../../../lib/shared/errors.ts";
 import { refusalMessage } from "../../../components/forms/refusal.ts";
 import { BackLink } from "../../../components/ui/back-link.tsx";
@@ -30,6 +31,7 @@ const SIZE_LIMIT = `${IMPORT_BYTES_MAX / 1024 / 1024} MB`;
 
 const ENCODINGS: Readonly<Record<string, string>> = {
   "utf-8": "UTF-8",
+  "utf-16le": "UTF-16",
   "windows-1252": "Western European (Windows-1252)",
   "windows-1250": "Central European (Windows-1250)",
   "windows-1251": "Cyrillic (Windows-1251)",
@@ -56,6 +58,8 @@ const pause = (): Promise<void> => new Promise((resolve) => void setTimeout(reso
 
 function messageOf(error: unknown): string {
   if (error instanceof ConvexError) return refusalMessage(error);
+  if (error instanceof EncodingError)
+    return `The file ${error.message}. Choose its encoding, or save it as CSV in UTF-8. Excel on Windows often uses Windows-1252.`;
   return error instanceof Error ? error.message : String(error);
 }
 
@@ -65,7 +69,7 @@ function messageOf(error: unknown): string {
  */
 export function ImportScreen(): ReactNode {
   const importBatch = useMutation(api.links.importBatch);
-  const [source, setSource] = useState<{ file?: File; charset?: string }>({});
+  const [source, setSource] = useState<{ file?: File; charset: string }>({ charset: "utf-8" });
   const [sheet, setSheet] = useState<Sheet | null>(null);
   const [mapping, setMapping] = useState<ColumnMapping>([]);
   const [status, setStatus] = useState<Status>({ kind: "idle" });
@@ -76,7 +80,7 @@ export function ImportScreen(): ReactNode {
     setStatus({ kind: "idle" });
   }
 
-  async function choose(file: File | undefined, charset: string | undefined): Promise<void> {
+  async function choose(file: File | undefined, charset: string): Promise<void> {
     setSource({ file, charset });
     setSheet(null);
     remap([]);
@@ -130,26 +134,23 @@ export function ImportScreen(): ReactNode {
           disabled={isRunning}
           // Without this, choosing the same path again after an edit fires no change.
           onClick={({ currentTarget }) => (currentTarget.value = "")}
-          onChange={({ target }) => void choose(target.files?.[0], undefined)}
+          onChange={({ target }) => void choose(target.files?.[0], source.charset)}
           className="w-full text-sm file:mr-3 file:h-9 file:cursor-pointer file:rounded-md file:border file:border-edge file:px-3 file:font-medium"
         />
-        {source.file !== undefined && (
-          <div className="max-w-sm">
-            <SelectField
-              label="Encoding"
-              value={source.charset ?? ""}
-              disabled={isRunning}
-              onChange={({ target }) => void choose(source.file, target.value || undefined)}
-            >
-              <option value="">Detect automatically</option>
-              {Object.entries(ENCODINGS).map(([charset, name]) => (
-                <option key={charset} value={charset}>
-                  {name}
-                </option>
-              ))}
-            </SelectField>
-          </div>
-        )}
+        <div className="max-w-sm">
+          <SelectField
+            label="Encoding"
+            value={source.charset}
+            disabled={isRunning}
+            onChange={({ target }) => void choose(source.file, target.value)}
+          >
+            {Object.entries(ENCODINGS).map(([charset, name]) => (
+              <option key={charset} value={charset}>
+                {name}
+              </option>
+            ))}
+          </SelectField>
+        </div>
         <FormError error={status.kind === "unreadable" ? status.message : null} />
       </Panel>
       {sheet !== null && (

@@ -31,10 +31,8 @@ export function ignoredColumns({ header, rows }: Sheet, mapping: ColumnMapping):
   );
 }
 
-/** Warnings about the whole file: an uncertain encoding, and ignored columns. */
 export function fileWarnings(sheet: Sheet, mapping: ColumnMapping): string[] {
-  const ignored = ignoredColumns(sheet, mapping).map((column) => `The ${column} is ignored.`);
-  return sheet.encodingWarning === undefined ? ignored : [sheet.encodingWarning, ...ignored];
+  return ignoredColumns(sheet, mapping).map((column) => `The ${column} is ignored.`);
 }
 
 /** The links in a sheet, read lazily. A row with two short links gives two. */

@@ -1,6 +1,6 @@
 import Papa from "papaparse";
+import { decodeText } from "../../../shared/decode-text.ts";
 import { guessMapping } from "./columns.ts";
-import { decodeFile } from "./encoding.ts";
 import { ImportError } from "./errors.ts";
 
 export const IMPORT_BYTES_MAX = 16 * 1024 * 1024;
@@ -23,14 +23,11 @@ export interface SheetRow {
 export interface Sheet {
   readonly header: readonly string[];
   readonly rows: readonly SheetRow[];
-  readonly encodingWarning?: string;
 }
 
-/** Reads a CSV file, detecting its separator, its header row and, without `charset`, its encoding. Throws `ImportError`. */
+/** Reads a CSV file, detecting its separator and its header row. Throws `EncodingError` or `ImportError`. */
 export function readSheet(bytes: Uint8Array, charset?: string): Sheet {
-  const decoded = decodeFile(bytes, charset);
-  const text = decoded.text.replaceAll(/\r\n?/g, "\n");
-  if (text.includes("\0")) throw new ImportError("This is not a text file. Save the spreadsheet as CSV.");
+  const text = decodeText(bytes, charset).replaceAll(/\r\n?/g, "\n");
   const { delimiter, cells: header, row: headerRow } = findHeader(text);
   checkCellCount(text, delimiter);
   // Database clients write tab-separated files without quoting, so a cell can start with a quotation mark. Papa's fast
@@ -51,7 +48,7 @@ export function readSheet(bytes: Uint8Array, charset?: string): Sheet {
         throw new ImportError(`The file has more than ${IMPORT_ROWS_MAX} rows. Split it.`);
     },
   });
-  return { header: header.map((name) => name.trim()), rows, encodingWarning: decoded.warning };
+  return { header: header.map((name) => name.trim()), rows };
 }
 
 export const isFilled = (cell: string): boolean => cell.trim() !== "";

@@ -4,6 +4,7 @@ import { ImportError } from "../../../rules/links/import/errors.ts";
 import { fileWarnings, ignoredColumns, readRows } from "../../../rules/links/import/rows.ts";
 import { type ImportedLink, type ImportRow, runImport } from "../../../rules/links/import/run.ts";
 import { IMPORT_BYTES_MAX, IMPORT_ROWS_MAX, readSheet } from "../../../rules/links/import/sheet.ts";
+import { EncodingError } from "../../../shared/decode-text.ts";
 import { type Cell, csvRow } from "../../../shared/csv.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { BASE_HEAP_BYTES, heapBytesMax } from "../../rate-limit/body-budget.ts";
@@ -53,7 +54,7 @@ const importResult = z.object({
         message: z.string(),
       }),
     )
-    .describe("Ignored columns, a guessed encoding, and values that were shortened or could not be read"),
+    .describe("Ignored columns, and values that were shortened or could not be read"),
 });
 
 const shares = z.array(z.object({ name: z.string(), clicks: z.number().int() }));
@@ -188,6 +189,12 @@ function readFile(
       warnings: fileWarnings(sheet, mapping),
     };
   } catch (error) {
+    if (error instanceof EncodingError) {
+      throw invalidBody(
+        `The file ${error.message}. Save it as CSV in UTF-8, or declare its encoding, ` +
+          "as in Content-Type: text/csv; charset=windows-1252.",
+      );
+    }
     throw error instanceof ImportError ? invalidBody(error.message) : error;
   }
 }

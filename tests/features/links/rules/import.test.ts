@@ -54,8 +54,6 @@ const ENCODINGS: ((text: string) => Buffer)[] = [
   (text) => Buffer.from(`\uFEFF${text}`),
   (text) => Buffer.from(`\uFEFF${text}`, "utf16le"),
   (text) => Buffer.from(`\uFEFF${text}`, "utf16le").swap16(),
-  (text) => Buffer.from(text, "utf16le"),
-  (text) => Buffer.from(text.replaceAll("€", "\x80"), "latin1"),
 ];
 
 describe.each(EXPORTS)("an export of %s", (_name, header, row, links) => {
@@ -121,11 +119,8 @@ test.each([
   ['code;target;title\na;https://x.test/;"Best" - Gazette', /Row 2/],
   ["a,https://x.test/", /no header/],
   ["", /no header/],
-  ["PK\x03\x04\0\0", /not a text file/],
-  ["code,target\na,https://shop.test/\xd6\xe5\xed\xfb", /does not look like Windows-1252/],
-  ["title,target\ncaf\xc3\xa9 caf\xe9,https://x.test/", /mixes UTF-8/],
 ])("the file %j is rejected", (file, message) => {
-  expect(() => read(Buffer.from(file, "latin1"))).toThrow(message);
+  expect(() => read(file)).toThrow(message);
 });
 
 test.each([
