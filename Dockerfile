@@ -10,9 +10,6 @@ RUN npm pack --silent \
   && mv node_modules package/
 
 FROM node:26-bookworm-slim
-# A cached base image may predate the fix for CVE-2026-111497, in Node's Brotli decoder.
-RUN printf '%s\n' v26.12.1 "$(node --version)" | sort -CV \
-  || { echo "This Node has a security flaw. Build with --pull, to get 26.12.1 or later." >&2; exit 1; }
 COPY --from=build /src/package /opt/holdfast
 RUN ln -s /opt/holdfast/scripts/holdfast.mjs /usr/local/bin/holdfast \
   && install -d -o node -g node -m 700 /data

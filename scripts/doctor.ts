@@ -2,7 +2,6 @@
 // nothing, apart from requesting tokens from the tenant, so it is safe to run at any time. It prints no secrets.
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { nodeVersionWarnings } from "../lib/doctor/node-version.ts";
 import { createProbe } from "../lib/doctor/probe.ts";
 import { skipped, type DoctorStep, stepText, summarize } from "../lib/doctor/report.ts";
 import { runDoctor } from "../lib/doctor/run.ts";
@@ -41,8 +40,7 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   if (options["site-url"] !== undefined) env["KINDE_SITE_URL"] = options["site-url"];
   const [mode, otherMode] = (["api-only", "standalone"] as const).filter((flag) => options[flag]);
   if (otherMode !== undefined) throw usageError("--standalone cannot be combined with --api-only");
-  for (const warning of [...nodeVersionWarnings(process.versions.node), ...unknownVariableWarnings(env)])
-    console.error(`doctor: ${warning}`);
+  for (const warning of unknownVariableWarnings(env)) console.error(`doctor: ${warning}`);
   const dataDir = resolve(options["data-dir"]);
   // As in `npm start`, HOLDFAST_SERVER_SECRET applies only to an external Convex deployment, not to the embedded
   // engine.

@@ -1,7 +1,8 @@
-// Ends the process on an older Node than package.json allows. npm only warns, and the failure would be obscure.
-const OLDEST = 26;
+// Ends the process on an older Node than package.json allows, because npm only warns. Earlier releases have a Brotli
+// decoder that lets a server's response execute code (CVE-2026-111497). Any old Node must be able to parse this file.
+const OLDEST = "26.12.1";
 
-if (Number.parseInt(process.versions.node, 10) < OLDEST) {
+if (process.versions.node.localeCompare(OLDEST, "en", { numeric: true }) < 0) {
   process.stderr.write(
     `holdfast: this is Node ${process.versions.node}; upgrade to Node ${OLDEST} or later\n`,
   );
