@@ -1,5 +1,4 @@
 import { flushFile } from "../shared/durable-commits.ts";
-import { fetchUncompressed } from "../shared/http-fetch.ts";
 
 /**
  * The engine's access to timers, clocks and the network. The methods mirror Node's, which is the default
@@ -20,7 +19,7 @@ export interface EngineHost {
   clearInterval(timer: unknown): void;
   /** Resolves when what was written to the file is on disk. Does not block this thread. */
   flushFile(descriptor: number): Promise<void>;
-  /** The `fetch` that actions use. A request with `Accept-Encoding: identity` never reaches the Brotli decoder. */
+  /** The `fetch` that actions use. */
   fetch: typeof fetch;
 }
 
@@ -45,11 +44,7 @@ export const systemHost: EngineHost = {
   setInterval: (run, ms) => setInterval(run, ms).unref(),
   clearInterval: (timer) => clearInterval(timer as NodeJS.Timeout),
   flushFile,
-  fetch: (input, init) =>
-    (new Headers(init?.headers).get("accept-encoding") === "identity" ? fetchUncompressed : fetch)(
-      input,
-      init,
-    ),
+  fetch: (input, init) => fetch(input, init),
 };
 
 /** Resolves in a later turn of the event loop. */

@@ -1,8 +1,8 @@
 import http from "node:http";
 import https from "node:https";
-import { Readable } from "node:stream";
+import { pipeline, Readable } from "node:stream";
+import { createBrotliDecompress, createUnzip } from "node:zlib";
 import type { Model } from "../../rules/gateway/model.ts";
-import { decodedBody } from "../../shared/http-fetch.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { errorBody, type GatewayError } from "./errors.ts";
 import { withResend } from "./resend.ts";
@@ -139,6 +139,14 @@ function follow(request: http.ClientRequest, key = ""): UpstreamCall {
     });
   });
   return { response, cancel };
+}
+
+/** Some servers compress although the request asked them not to. */
+function decodedBody(message: http.IncomingMessage): Readable {
+  const encoding = message.headers["content-encoding"]?.toLowerCase() ?? "";
+  if (!["gzip", "deflate", "br"].includes(encoding)) return message;
+  // The callback can ignore errors, because `pipeline` also passes them to the returned stream's reader.
+  return pipeline(message, encoding === "br" ? createBrotliDecompress() : createUnzip(), () => undefined);
 }
 
 /** Calls `resend` if the server rejects the `stream_options` of the first call. Strict servers do not know that field. */

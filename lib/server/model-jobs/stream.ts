@@ -3,7 +3,6 @@ import { streamText, wrapLanguageModel } from "ai";
 import { holdfastMiddleware, refusalResponse } from "../../sdk/ai/index.ts";
 import type { Holdfast } from "../../sdk/index.ts";
 import { MINUTE_MS, SECOND_MS } from "../../shared/durations.ts";
-import { fetchUncompressed } from "../../shared/http-fetch.ts";
 import type { ServerDeps } from "../deps.ts";
 import { ServerStopping } from "../drain.ts";
 import type { ModelJobEvent, ModelJobRequest } from "./protocol.ts";
@@ -41,7 +40,11 @@ export async function streamModelJob(job: ModelJobRequest, context: StreamContex
     baseURL: settings.url,
     apiKey: settings.apiKey,
     includeUsage: true,
-    fetch: fetchUncompressed,
+    // llama.cpp closes a connection after a stream without notice, which would fail the next prompt. A proxy that
+    // compresses a stream may delay it.
+    headers: { connection: "close", "accept-encoding": "identity" },
+    // As in the gateway, only the operator chooses where a prompt is sent.
+    fetch: (input, init) => fetch(input, { ...init, redirect: "error" }),
   });
   let hold: ModelJobEvent | undefined;
   const { promise: held, resolve: onHeld } = Promise.withResolvers<null>();

@@ -72,10 +72,12 @@ const CALLS = {
 };
 type CallName = keyof typeof CALLS;
 
-const gzipped: UpstreamScript = (response) =>
-  response
-    .writeHead(200, { "content-type": "application/json", "content-encoding": "gzip" })
-    .end(gzipSync(JSON.stringify(CHAT)));
+const encoded =
+  (encoding: string, encode: (text: string) => Buffer | string): UpstreamScript =>
+  (response) =>
+    response
+      .writeHead(200, { "content-type": "application/json", "content-encoding": encoding })
+      .end(encode(JSON.stringify(CHAT)));
 const VECTORS = { data: [{ embedding: [0.5] }], usage: { prompt_tokens: 3, total_tokens: 3 } };
 const COMPACTED = {
   input_tokens: 10,
@@ -88,7 +90,9 @@ const COMPACTED = {
 
 test.each<[CallName, string, UpstreamScript, received: unknown, units: number, estimated?: true]>([
   ["chat", "cached tokens inside the input", jsonScript(CHAT), CHAT, 67],
-  ["chat", "a compressed response", gzipped, CHAT, 67],
+  ["chat", "a response in gzip", encoded("gzip", gzipSync), CHAT, 67],
+  ["chat", "a response in Brotli", encoded("br", brotliCompressSync), CHAT, 67],
+  ["chat", "an unknown Content-Encoding", encoded("UTF-8", String), CHAT, 67],
   ["chat", "no usage", jsonScript({ choices: [{ message: { content: TEXT } }] }), {}, 15, true],
   [
     "chatStream",
@@ -156,8 +160,8 @@ test.each<[CallName, string, UpstreamScript, received: unknown, units: number, e
 });
 
 const OVERLOADED = { type: "error", error: { type: "overloaded_error", message: "Overloaded" } };
-const brotli: UpstreamScript = (response) =>
-  response.writeHead(200, { "content-encoding": "br" }).end(brotliCompressSync(JSON.stringify(CHAT)));
+/** Gzip members concatenate, so this expands to 129 MB. */
+const oversized = (): Buffer => Buffer.concat(Array(129).fill(gzipSync(Buffer.alloc(1024 * 1024, " "))));
 const drop: UpstreamScript = (response) => response.destroy();
 
 test.each<[CallName, string, UpstreamScript, shown: RegExp, units: number]>([
@@ -183,7 +187,8 @@ test.each<[CallName, string, UpstreamScript, shown: RegExp, units: number]>([
     0,
   ],
   ["chat", "a redirect", jsonScript({}, 307, { location: "/v1/elsewhere" }), /^502 .*redirect/, 0],
-  ["chat", "a response in Brotli", brotli, /^502 .*Content-Encoding/, 0],
+  ["chat", "invalid Brotli", encoded("br", String), /^502 /, 0],
+  ["chat", "a response that is too long once decompressed", encoded("gzip", oversized), /^502 .*longer/, 5],
   ["chat", "a dropped connection", drop, /^502 .*ECONNRESET/, 0],
   ["chatStream", "a cut connection", streamScript([CHUNK], "cut"), /incomplete/, 15],
   ["chatStream", "an early end", streamScript([CHUNK]), /ended early/, 15],

@@ -1,5 +1,4 @@
-import zlib from "node:zlib";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { EVENT_SCHEMAS, eventSchemaName } from "../../../lib/server/api/webhooks/event-schemas.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
 import { PRODUCT_OPERATOR_KEY, openProduct, openReceiver } from "../../helpers/product.ts";
@@ -241,12 +240,18 @@ test.each([
   [200, { "content-encoding": "br" }],
   [204, { "content-encoding": "br" }],
   [200, { "content-length": "1000" }],
-])("a %i with %o is a delivery, and its body is neither read nor decoded", async (status, headers) => {
+])("a %i with %o is a delivery, and its body is not read", async (status, headers) => {
   const { use, receiver, list } = await subscribe();
   Object.assign(receiver.state, { status, headers, body: "anything" });
-  const decoder = vi.spyOn(zlib, "createBrotliDecompress");
-  onTestFinished(() => decoder.mockRestore());
   await use(80);
   expect(await list()).toMatchObject([{ status: "delivered" }]);
-  expect(decoder).not.toHaveBeenCalled();
+});
+
+test("a delivery follows no redirect, and does not keep its connection", async () => {
+  const { use, receiver, list } = await subscribe();
+  const elsewhere = await openReceiver();
+  Object.assign(receiver.state, { status: 307, headers: { location: elsewhere.url } });
+  await use(80);
+  expect(await list()).toMatchObject([{ status: "pending", attempts: 1 }]);
+  expect([receiver.requests, elsewhere.requests]).toMatchObject([[{ headers: { connection: "close" } }], []]);
 });

@@ -1,6 +1,5 @@
-import zlib from "node:zlib";
 import { getFunctionName } from "convex/server";
-import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { BackendError, type ConvexGateway } from "../../../lib/server/backend/convex.ts";
 import type { LogEvent } from "../../../lib/server/deps.ts";
 import { SettlementRetryQueue } from "../../../lib/server/gateway/settlements.ts";
@@ -90,18 +89,16 @@ test.each([
   expect([response.status, model.requests.length]).toEqual([status, 0]);
 });
 
-test("a model's response in Brotli fails the prompt, and is never decoded", async () => {
-  const { url, state } = await openReceiver();
-  Object.assign(state, { headers: { "content-encoding": "br" }, body: "anything" });
-  const decoder = vi.spyOn(zlib, "createBrotliDecompress");
-  onTestFinished(() => decoder.mockRestore());
+test.each([302, 307])("a prompt follows no %i, and does not keep its connection", async (status) => {
+  const [{ url, state, requests }, elsewhere] = await Promise.all([openReceiver(), openReceiver()]);
+  Object.assign(state, { status, headers: { location: elsewhere.url } });
   const { response, settled } = await post({ url });
   const { jobId } = JSON.parse((await response.text()).split("\n")[0]!);
   await settled();
   expect(await world.inside.query("gate:getJob", { ...owner.keys, jobId })).toMatchObject({
     status: "failed",
   });
-  expect(decoder).not.toHaveBeenCalled();
+  expect([requests, elsewhere.requests]).toMatchObject([[{ headers: { connection: "close" } }], []]);
 });
 
 test("a provider error that quotes the key exposes it neither to the browser nor in the log", async () => {

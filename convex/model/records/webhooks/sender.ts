@@ -70,8 +70,8 @@ async function send(attempt: Attempt): Promise<Pick<AttemptResult, "error" | "go
     return { error: `${endpoint ? "The secret" : "HOLDFAST_ALERT_SECRET"} is missing or invalid` };
 
   const body = endpoint === undefined ? alertBody(attempt) : detail;
-  // The receiver is not trusted, so the embedded engine must not decode Brotli from it. See lib/shared/http-fetch.ts.
-  const headers = { ...(await signedHeaders(id, body, keys, Date.now())), "accept-encoding": "identity" };
+  // A reused connection would lose the attempt if the receiver closed it as idle at that moment.
+  const headers = { ...(await signedHeaders(id, body, keys, Date.now())), connection: "close" };
   const { timeoutMs } = policyOf({ endpointId: endpoint?.id, kind });
   const outcome = await sendHttpRequest(
     fetch,
