@@ -269,10 +269,10 @@ export class Transaction {
     const appended = new Map<number, Row[]>();
     for (const { table, internalId, storedKeys, version } of this.pending.values()) {
       if (storedKeys === null && version.keys === null) continue;
-      addKey(written, -table.number, internalId);
+      written.getOrInsert(-table.number, []).push(internalId);
       if (version.document === null) storage.deleteDocument(table.number, internalId);
       else if (storedKeys === null && PACKED_TABLES.has(table.name))
-        addKey(appended, table.number, [internalId, version.document]);
+        appended.getOrInsert(table.number, []).push([internalId, version.document]);
       else storage.putDocument(table.number, internalId, version.document);
       for (const [position, index] of table.indexes.entries()) {
         const from = storedKeys?.[position] ?? null;
@@ -377,17 +377,11 @@ function applyIndex(
   from: string | null,
   to: string | null,
 ): void {
-  if (from !== null) addKey(written, index.id, from);
+  if (from !== null) written.getOrInsert(index.id, []).push(from);
   if (from === to) return;
   if (from !== null) storage.deleteIndexKey(index.id, from);
   if (to !== null) {
     storage.putIndexKey(index.id, to);
-    addKey(written, index.id, to);
+    written.getOrInsert(index.id, []).push(to);
   }
-}
-
-function addKey<Key>(written: Map<number, Key[]>, space: number, key: Key): void {
-  const keys = written.get(space);
-  if (keys === undefined) written.set(space, [key]);
-  else keys.push(key);
 }

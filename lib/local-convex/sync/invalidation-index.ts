@@ -19,13 +19,13 @@ export class InvalidationIndex<Reader> {
     this.intervals.set(reader, intervals);
     for (const interval of intervals) {
       if (interval.lo === interval.hi) continue;
-      const space = this.space(interval.space);
-      if (interval.hi === smallestKeyAfter(interval.lo)) addTo(space.points, interval.lo, reader);
-      else {
-        const ranges = space.ranges.get(reader);
-        if (ranges === undefined) space.ranges.set(reader, [interval]);
-        else ranges.push(interval);
-      }
+      const space = this.spaces.getOrInsertComputed(interval.space, () => ({
+        points: new Map(),
+        ranges: new Map(),
+      }));
+      if (interval.hi === smallestKeyAfter(interval.lo))
+        space.points.getOrInsert(interval.lo, new Set()).add(reader);
+      else space.ranges.getOrInsert(reader, []).push(interval);
     }
   }
 
@@ -58,12 +58,6 @@ export class InvalidationIndex<Reader> {
     }
     return touched;
   }
-
-  private space(id: number): Space<Reader> {
-    let space = this.spaces.get(id);
-    if (space === undefined) this.spaces.set(id, (space = { points: new Map(), ranges: new Map() }));
-    return space;
-  }
 }
 
 /** Whether any of `keys`, which must be sorted ascending, lies in the interval. */
@@ -79,10 +73,4 @@ function isTouched(interval: ReadInterval, keys: readonly string[]): boolean {
 
 function byCodeUnits(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
-}
-
-function addTo<Reader>(points: Map<string, Set<Reader>>, key: string, reader: Reader): void {
-  const readers = points.get(key);
-  if (readers === undefined) points.set(key, new Set([reader]));
-  else readers.add(reader);
 }

@@ -28,8 +28,8 @@ export async function runWithTimeLimit(
   try {
     return await handle({
       ...context,
-      accept: () => firstOf(context.accept(), limit.signal),
-      outlive: (ended) => firstOf(context.outlive(ended), limit.signal),
+      accept: () => AbortSignal.any([context.accept(), limit.signal]),
+      outlive: (ended) => AbortSignal.any([context.outlive(ended), limit.signal]),
       waitUntil(work) {
         settlements.push(work);
         context.waitUntil(work);
@@ -38,17 +38,4 @@ export async function runWithTimeLimit(
   } finally {
     void Promise.allSettled(settlements).then(() => clearTimeout(timer));
   }
-}
-
-/**
- * Returns a signal that aborts when any of `signals` does. Unlike with `AbortSignal.any`, the sources keep the result
- * from being garbage collected.
- */
-function firstOf(...signals: AbortSignal[]): AbortSignal {
-  const first = new AbortController();
-  for (const signal of signals) {
-    if (signal.aborted) first.abort(signal.reason);
-    else signal.addEventListener("abort", () => first.abort(signal.reason));
-  }
-  return first.signal;
 }
