@@ -87,8 +87,6 @@ export class BodyBudget {
     };
     try {
       const assignBody = (owner: string): void => void (client = owner);
-      // `assignBody` comes before the spread for speed. V8 builds a new object shape each time a spread is followed by
-      // a new property.
       return await handle({ assignBody, ...inbound, request: { ...request, body: counted(body, take) } });
     } finally {
       this.#add(client, -held);
