@@ -40,47 +40,97 @@ test("the package installs beside AI SDK 5", async () => {
   expect((await exec("npm", ["ls", "--all"], { cwd })).stdout).toMatch(/@holdfast\/sdk@.*\n.*ai@5\.0\.0/);
 });
 
-test.for([
-  { version: 6, ai: "ai-v6", provider: "openai-compatible-v2" },
-  { version: 7, ai: "ai", provider: "@ai-sdk/openai-compatible" },
-])(
-  "the quickstart type-checks and runs with AI SDK $version",
-  { timeout: 120_000 },
-  async ({ version, ai, provider }, { onTestFinished }) => {
-    const cwd = join(folder, `ai-${version}`);
-    cpSync(installed, cwd, { recursive: true });
-    symlinkDependency(cwd, "ai", ai);
-    symlinkDependency(cwd, "@ai-sdk/openai-compatible", provider);
-    writeFileSync(join(cwd, "quickstart.mjs"), EXAMPLE);
-    writeFileSync(
-      join(cwd, "typed.ts"),
-      `type Output = { write(text: string): void };
+test("the quickstart type-checks and runs", { timeout: 120_000 }, async ({ onTestFinished }) => {
+  const cwd = join(folder, "quickstart");
+  cpSync(installed, cwd, { recursive: true });
+  symlinkDependency(cwd, "ai");
+  symlinkDependency(cwd, "@ai-sdk/openai-compatible");
+  writeFileSync(join(cwd, "quickstart.mjs"), EXAMPLE);
+  writeFileSync(
+    join(cwd, "typed.ts"),
+    `type Output = { write(text: string): void };
     declare const process: { env: Record<string, string>; stdout: Output; stderr: Output; exitCode: number };
     ${EXAMPLE}
     import { refusalResponse } from "@holdfast/sdk/ai";
     await refusalResponse(result);
     // @ts-expect-error The types must not degrade to any.
     usage.unknownField;`,
-    );
-    await typeCheck(cwd, "typed.ts");
+  );
+  await typeCheck(cwd, "typed.ts");
 
-    const [holdfast, model] = await Promise.all([startHoldfast(), startModel()]);
+  const [holdfast, model] = await Promise.all([startHoldfast(), startModel()]);
+  onTestFinished(() => holdfast.close());
+  onTestFinished(() => model.close());
+  const env = {
+    ...process.env,
+    HOLDFAST_URL: holdfast.baseUrl,
+    HOLDFAST_API_KEY: holdfast.apiKey,
+    MODEL_URL: model.url,
+    MODEL: "tiny",
+  };
+  const { stdout } = await exec(process.execPath, ["quickstart.mjs"], { cwd, env });
+  expect(stdout).toBe(`${WORD.repeat(30)}\n50 tokens used, 950 left\n`);
+
+  writeFileSync(join(cwd, "no-quota.mjs"), EXAMPLE.replace("tokens: 1000", "tokens: 50"));
+  await expect(exec(process.execPath, ["no-quota.mjs"], { cwd, env })).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^HoldfastApiError: .*\n$/),
+  });
+});
+
+const AI_6_CALLS = `
+import { Holdfast } from "@holdfast/sdk";
+import { holdfastMiddleware, refusalResponse } from "@holdfast/sdk/ai";
+import { generateText, simulateReadableStream, streamText, wrapLanguageModel } from "ai";
+import { MockLanguageModelV3 } from "ai/test";
+declare const process: { env: Record<string, string> };
+
+const client = new Holdfast({ baseUrl: process.env.HOLDFAST_URL, apiKey: process.env.HOLDFAST_API_KEY });
+await client.customers.upsert("acme", { limits: { tokens: 200 } });
+const end = {
+  finishReason: { unified: "stop", raw: "stop" },
+  usage: {
+    inputTokens: { total: 20, noCache: 20, cacheRead: 0, cacheWrite: 0 },
+    outputTokens: { total: 30, text: 30, reasoning: 0 },
+  },
+} as const;
+const chunks = [
+  { type: "text-start", id: "t" } as const,
+  { type: "text-delta", id: "t", delta: "Streamed" } as const,
+  { type: "finish", ...end } as const,
+];
+const model = wrapLanguageModel({
+  model: new MockLanguageModelV3({
+    doGenerate: { ...end, content: [{ type: "text", text: "Whole" }], warnings: [] },
+    doStream: { stream: simulateReadableStream({ chunks }) },
+  }),
+  middleware: holdfastMiddleware({ client, customer: "acme" }),
+});
+const request = { model, prompt: "Hi", maxOutputTokens: 50 };
+const texts = [(await generateText(request)).text, await streamText(request).text];
+const refusal = await refusalResponse(streamText({ ...request, prompt: "Hi ".repeat(500), onError() {} }));
+const { usedUnits, heldUnits } = await client.usage.get({ customer: "acme" });
+console.log(JSON.stringify({ texts, status: refusal?.status, usedUnits, heldUnits }));`;
+
+test(
+  "the middleware type-checks, bills and refuses with AI SDK 6",
+  { timeout: 120_000 },
+  async ({ onTestFinished }) => {
+    const cwd = join(folder, "ai-6");
+    cpSync(installed, cwd, { recursive: true });
+    symlinkDependency(cwd, "ai", "ai-v6");
+    writeFileSync(join(cwd, "calls.ts"), AI_6_CALLS);
+    await typeCheck(cwd, "calls.ts");
+
+    const holdfast = await startHoldfast();
     onTestFinished(() => holdfast.close());
-    onTestFinished(() => model.close());
-    const env = {
-      ...process.env,
-      HOLDFAST_URL: holdfast.baseUrl,
-      HOLDFAST_API_KEY: holdfast.apiKey,
-      MODEL_URL: model.url,
-      MODEL: "tiny",
-    };
-    const { stdout } = await exec(process.execPath, ["quickstart.mjs"], { cwd, env });
-    expect(stdout).toBe(`${WORD.repeat(30)}\n50 tokens used, 950 left\n`);
-
-    writeFileSync(join(cwd, "no-quota.mjs"), EXAMPLE.replace("tokens: 1000", "tokens: 50"));
-    await expect(exec(process.execPath, ["no-quota.mjs"], { cwd, env })).rejects.toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(/^HoldfastApiError: .*\n$/),
+    const env = { ...process.env, HOLDFAST_URL: holdfast.baseUrl, HOLDFAST_API_KEY: holdfast.apiKey };
+    const { stdout } = await exec(process.execPath, ["calls.ts"], { cwd, env });
+    expect(JSON.parse(stdout)).toEqual({
+      texts: ["Whole", "Streamed"],
+      status: 402,
+      usedUnits: 100,
+      heldUnits: 0,
     });
   },
 );

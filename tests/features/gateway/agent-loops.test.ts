@@ -1,10 +1,8 @@
-import { createAnthropic } from "anthropic-v3";
 import Anthropic from "@anthropic-ai/sdk";
 import { betaTool } from "@anthropic-ai/sdk/helpers/beta/json-schema";
 import { Agent, getDefaultModel, OpenAIProvider, Runner, setTraceProcessors, tool } from "@openai/agents";
-import * as ai6 from "ai-v6";
-import * as ai7 from "ai";
-import { createAnthropic as createAnthropic7 } from "@ai-sdk/anthropic";
+import * as ai from "ai";
+import { createAnthropic } from "@ai-sdk/anthropic";
 import OpenAI from "openai";
 import { expect, test } from "vitest";
 import { z } from "zod";
@@ -85,11 +83,9 @@ async function agentsSdk({ url, key, putModel }: Gateway): Promise<unknown> {
   return (await runner.run(new Agent({ name: "Forecaster", tools }), "Hi")).finalOutput;
 }
 
-async function toolLoopAgent({ url, key }: Gateway, version: number): Promise<unknown> {
-  const ai = version === 6 ? ai6 : (ai7 as unknown as typeof ai6);
-  const create = version === 6 ? createAnthropic : (createAnthropic7 as unknown as typeof createAnthropic);
+async function toolLoopAgent({ url, key }: Gateway): Promise<unknown> {
   const agent = new ai.ToolLoopAgent({
-    model: create({ baseURL: `${url}/v1`, apiKey: key })(CLAUDE),
+    model: createAnthropic({ baseURL: `${url}/v1`, apiKey: key })(CLAUDE),
     tools: { weather: ai.tool({ inputSchema: z.object({}), execute: () => RESULT }) },
   });
   return (await agent.generate({ prompt: "Hi" })).text;
@@ -117,8 +113,7 @@ test.each<[string, (gateway: Gateway) => Promise<unknown>, UpstreamScript[]]>([
     ),
   ],
   ["the OpenAI Agents SDK", agentsSdk, whole(RESPONSES)],
-  ["AI SDK 6's ToolLoopAgent on Claude", (gateway) => toolLoopAgent(gateway, 6), whole(MESSAGES)],
-  ["AI SDK 7's ToolLoopAgent on Claude", (gateway) => toolLoopAgent(gateway, 7), whole(MESSAGES)],
+  ["the AI SDK's ToolLoopAgent on Claude", toolLoopAgent, whole(MESSAGES)],
 ])("%s finishes on its default options, and each turn is billed once", async (_name, loop, turns) => {
   const gateway = await openGateway();
   const { upstream, putModel, billed, acme } = gateway;

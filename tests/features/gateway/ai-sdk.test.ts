@@ -1,7 +1,5 @@
-import { createOpenAI } from "openai-v3";
-import * as ai6 from "ai-v6";
-import * as ai7 from "ai";
-import { createOpenAI as createOpenAI7 } from "@ai-sdk/openai";
+import * as ai from "ai";
+import { createOpenAI } from "@ai-sdk/openai";
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { jsonScript, openGateway } from "./harness.ts";
@@ -21,10 +19,7 @@ const OUTPUTS = [
   [message("msg_2", "Yes, take a coat.")],
 ];
 
-describe.each([
-  [6, ai6, createOpenAI],
-  [7, ai7 as unknown as typeof ai6, createOpenAI7 as unknown as typeof createOpenAI],
-])("the OpenAI provider of AI SDK %i", (_version, ai, create) => {
+describe("the AI SDK's OpenAI provider", () => {
   async function chat(settings: object) {
     const gateway = await openGateway();
     const { url, key, upstream, putModel } = gateway;
@@ -35,8 +30,8 @@ describe.each([
       jsonScript({ id: "resp", created_at: 1, model: "gpt-5", output, usage })(response);
     };
     const weather = ai.tool({ inputSchema: z.object({ city: z.string() }), execute: () => ({ degrees: 4 }) });
-    const model = create({ baseURL: `${url}/v1`, apiKey: key })("gpt-5");
-    const messages: ai6.ModelMessage[] = [];
+    const model = createOpenAI({ baseURL: `${url}/v1`, apiKey: key })("gpt-5");
+    const messages: ai.ModelMessage[] = [];
     const say = async (content: string) => {
       messages.push({ role: "user", content });
       const result = await ai.generateText({
@@ -46,8 +41,7 @@ describe.each([
         stopWhen: ai.stepCountIs(3),
         ...settings,
       });
-      // AI SDK 7 returns the messages of all steps in `responseMessages`, separately from those of the last response.
-      messages.push(...((result as { responseMessages?: [] }).responseMessages ?? result.response.messages));
+      messages.push(...result.responseMessages);
       return result.text;
     };
     return { ...gateway, say };

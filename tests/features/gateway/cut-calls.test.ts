@@ -1,11 +1,7 @@
-import { createAnthropic } from "anthropic-v3";
-import { createOpenAI } from "openai-v3";
-import { createOpenAICompatible } from "openai-compatible-v2";
-import * as ai6 from "ai-v6";
-import * as ai7 from "ai";
-import { createAnthropic as createAnthropic7 } from "@ai-sdk/anthropic";
-import { createOpenAICompatible as createCompatible7 } from "@ai-sdk/openai-compatible";
-import { createOpenAI as createOpenAI7 } from "@ai-sdk/openai";
+import * as ai from "ai";
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
+import { createOpenAI } from "@ai-sdk/openai";
 import { afterAll, describe, expect, test } from "vitest";
 import { holdfastMiddleware, type MiddlewareOptions } from "../../../lib/sdk/ai/index.ts";
 import { refusalOf } from "../../../lib/sdk/index.ts";
@@ -220,26 +216,17 @@ test.each<[limit: number, model: object, CallOptions, neededUnits: number | unde
   },
 );
 
-type Provider = (id: string) => Parameters<typeof ai7.wrapLanguageModel>[0]["model"];
+type Provider = (id: string) => Parameters<typeof ai.wrapLanguageModel>[0]["model"];
 
-const PACKAGES = {
-  ai: ai6,
-  chat: createOpenAICompatible,
-  responses: createOpenAI,
-  messages: createAnthropic,
-};
-const PACKAGES_7 = { ai: ai7, chat: createCompatible7, responses: createOpenAI7, messages: createAnthropic7 };
+const PROVIDERS = { chat: createOpenAICompatible, responses: createOpenAI, messages: createAnthropic };
 
-describe.each([
-  [6, PACKAGES as unknown as typeof PACKAGES_7],
-  [7, PACKAGES_7],
-])("the middleware in AI SDK %i", (_version, { ai, ...providers }) => {
+describe("the middleware", () => {
   async function runAgent(api: Api, stream: boolean, isCut: boolean, options: MiddlewareOptions) {
     const { body, events } = toolAnswer(api, isCut, isCut ? LIMIT - 1 : 50);
     const headers = { "content-type": "text/event-stream" };
     const fetch = async () =>
       stream ? new Response(events.map(formatServerSentEvent).join(""), { headers }) : Response.json(body);
-    const provider: Provider = providers[api]({
+    const provider: Provider = PROVIDERS[api]({
       name: api,
       apiKey: "unused",
       baseURL: "http://127.0.0.1/v1",
@@ -279,7 +266,7 @@ describe.each([
     const { url, key: apiKey, upstream, putModel } = await openGateway({ limit: LIMIT });
     await putModel("m", { protocol: api === "messages" ? "anthropic" : "openai", weights: { input: 0 } });
     upstream.script = streamScript(toolAnswer(api, true, LIMIT - 1).events);
-    const provider: Provider = providers[api]({ name: api, apiKey, baseURL: `${url}/v1` });
+    const provider: Provider = PROVIDERS[api]({ name: api, apiKey, baseURL: `${url}/v1` });
     const model = provider("m");
     const tools = { look: ai.tool({ inputSchema: ai.jsonSchema(SCHEMA) }) };
     const errors: unknown[] = [];

@@ -1,10 +1,7 @@
-import { createAnthropic } from "anthropic-v3";
-import { createOpenAI } from "openai-v3";
-import * as ai6 from "ai-v6";
-import * as ai7 from "ai";
-import { createAnthropic as createAnthropic7 } from "@ai-sdk/anthropic";
-import { createOpenAI as createOpenAI7 } from "@ai-sdk/openai";
-import { afterAll, describe, expect, test } from "vitest";
+import * as ai from "ai";
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createOpenAI } from "@ai-sdk/openai";
+import { afterAll, expect, test } from "vitest";
 import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
 import { startProxiedHoldfast } from "../../lib/sdk/holdfast-server.ts";
 import {
@@ -102,32 +99,25 @@ test("a Chat stream's last usage of zeros does not replace its counts", async ()
   expect(await callGateway("chat/completions", script)).toMatchObject({ usedUnits: 4_625 });
 });
 
-describe.each([
-  [6, ai6, createAnthropic, createOpenAI],
-  [7, ai7, createAnthropic7, createOpenAI7],
-] as [number, typeof ai7, typeof createAnthropic7, typeof createOpenAI7][])(
-  "AI SDK %i",
-  (_version, ai, anthropic, openai) => {
-    test.each(ROWS)("the middleware bills %s", async (_name, api, events, usedUnits) => {
-      const { client, customer, jobs } = await holdfast.createCustomer(1_000_000);
-      const headers = { "content-type": "text/event-stream" };
-      const fetch = async () => new Response(events.map(formatServerSentEvent).join(""), { headers });
-      const settings = { apiKey: "unused", baseURL: "http://127.0.0.1/v1", fetch };
-      const model = ai.wrapLanguageModel({
-        model: api === "messages" ? anthropic(settings)("claude-sonnet-4-5") : openai(settings)("gpt-5"),
-        middleware: holdfastMiddleware({
-          client,
-          customer,
-          cost: (usage) => 1.25 * usage.inputTokens - 1.125 * usage.cacheReadTokens + 10 * usage.outputTokens,
-        }),
-      });
-      const result = ai.streamText({ model, prompt: "Hi", maxRetries: 0, onError: () => {} });
-      const parts = await collect(Promise.resolve(result.fullStream));
-      expect(parts.map(({ type }) => type)).not.toContain("raw");
-      expect(await jobs()).toMatchObject([{ usedUnits }]);
-    });
-  },
-);
+test.each(ROWS)("the middleware bills %s", async (_name, api, events, usedUnits) => {
+  const { client, customer, jobs } = await holdfast.createCustomer(1_000_000);
+  const headers = { "content-type": "text/event-stream" };
+  const fetch = async () => new Response(events.map(formatServerSentEvent).join(""), { headers });
+  const settings = { apiKey: "unused", baseURL: "http://127.0.0.1/v1", fetch };
+  const model = ai.wrapLanguageModel({
+    model:
+      api === "messages" ? createAnthropic(settings)("claude-sonnet-4-5") : createOpenAI(settings)("gpt-5"),
+    middleware: holdfastMiddleware({
+      client,
+      customer,
+      cost: (usage) => 1.25 * usage.inputTokens - 1.125 * usage.cacheReadTokens + 10 * usage.outputTokens,
+    }),
+  });
+  const result = ai.streamText({ model, prompt: "Hi", maxRetries: 0, onError: () => {} });
+  const parts = await collect(Promise.resolve(result.fullStream));
+  expect(parts.map(({ type }) => type)).not.toContain("raw");
+  expect(await jobs()).toMatchObject([{ usedUnits }]);
+});
 
 const GROQ = { error: { message: "Invalid. See 'failed_generation' for more", failed_generation: "SECRET" } };
 

@@ -1,10 +1,11 @@
+import * as ai from "ai";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
 import { generateText } from "ai";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { holdfastMiddleware, type MiddlewareOptions } from "../../../lib/sdk/ai/index.ts";
 import { refusalOf } from "../../../lib/sdk/index.ts";
 import { GREETING_MESSAGES as messages, jsonScript, openGateway } from "../../features/gateway/harness.ts";
-import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
+import { gatedRequest } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { startModel } from "./model-server.ts";
 
@@ -17,41 +18,39 @@ await holdfast.operator.call("pushPriceList", {
 
 const refusalFrom = (call: PromiseLike<unknown>) => call.then(() => "no error", refusalOf);
 
-async function generate(version: number, options: MiddlewareOptions) {
+async function generate(options: MiddlewareOptions) {
   const server = await startModel({ inputTokens: 100, cachedTokens: 80, tokens: 30 });
   onTestFinished(() => server.close());
-  const { ai, request } = gatedModel(version, server.url, options);
+  const request = gatedRequest(server.url, options);
   return await ai.generateText(request);
 }
 
-describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
-  test.each<[MiddlewareOptions["price"], object]>([
-    [{}, { usedUnits: 130, feature: "tokens" }],
-    [
-      { feature: "credits", weights: { input: 1.25, cacheRead: "0.125", output: 10 } },
-      { usedUnits: 335, feature: "credits" },
-    ],
-    [
-      { cost: { input: 1, output: "3" }, markup: 1.1 },
-      { usedUnits: 209, model: { cost: "0.00019" } },
-    ],
-    [
-      { cost: { input: 1, output: 3, longContext: [{ aboveInputTokens: 99, input: 2 }] }, markup: 1 },
-      { usedUnits: 290 },
-    ],
-  ])("a new customer is signed up, and the price %j bills %j", async (price, job) => {
-    const { client } = await holdfast.createCustomer(0);
-    const customer = crypto.randomUUID();
-    await expect(generate(version, { client, customer })).rejects.toMatchObject({ code: "not_found" });
-    await generate(version, { client, customer, price, signUp: { plan: "free" } });
-    expect((await client.jobs.list({ customer })).jobs).toMatchObject([job]);
-  });
+test.each<[MiddlewareOptions["price"], object]>([
+  [{}, { usedUnits: 130, feature: "tokens" }],
+  [
+    { feature: "credits", weights: { input: 1.25, cacheRead: "0.125", output: 10 } },
+    { usedUnits: 335, feature: "credits" },
+  ],
+  [
+    { cost: { input: 1, output: "3" }, markup: 1.1 },
+    { usedUnits: 209, model: { cost: "0.00019" } },
+  ],
+  [
+    { cost: { input: 1, output: 3, longContext: [{ aboveInputTokens: 99, input: 2 }] }, markup: 1 },
+    { usedUnits: 290 },
+  ],
+])("a new customer is signed up, and the price %j bills %j", async (price, job) => {
+  const { client } = await holdfast.createCustomer(0);
+  const customer = crypto.randomUUID();
+  await expect(generate({ client, customer })).rejects.toMatchObject({ code: "not_found" });
+  await generate({ client, customer, price, signUp: { plan: "free" } });
+  expect((await client.jobs.list({ customer })).jobs).toMatchObject([job]);
+});
 
-  test("an existing customer keeps its limit, whose refusal is readable", async () => {
-    const { client, customer } = await holdfast.createCustomer(0);
-    const call = generate(version, { client, customer, signUp: { plan: "free" } });
-    expect(await refusalFrom(call)).toMatchObject({ code: "limit_reached", status: 402 });
-  });
+test("an existing customer keeps its limit, whose refusal is readable", async () => {
+  const { client, customer } = await holdfast.createCustomer(0);
+  const call = generate({ client, customer, signUp: { plan: "free" } });
+  expect(await refusalFrom(call)).toMatchObject({ code: "limit_reached", status: 402 });
 });
 
 test.each<[Partial<MiddlewareOptions>, RegExp]>([

@@ -1,12 +1,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import * as ai from "ai";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import type { MiddlewareOptions, ModelUsage } from "../../../lib/sdk/ai/index.ts";
 import type { Job } from "../../../lib/sdk/index.ts";
 import { HOUR_MS } from "../../../lib/shared/durations.ts";
-import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
+import { gatedRequest } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
 
@@ -30,7 +31,7 @@ const PROGRESS = 2 + 20;
 const cost = ({ inputTokens, cacheReadTokens, outputTokens }: ModelUsage) =>
   1.25 * (inputTokens - 0.9 * cacheReadTokens) + 10 * outputTokens;
 
-async function setUp(version: number, replies: Reply[], options?: Partial<MiddlewareOptions>) {
+async function setUp(replies: Reply[], options?: Partial<MiddlewareOptions>) {
   const server = await startModel(...replies);
   onTestFinished(() => server.close());
   const failedUrls: string[] = [];
@@ -38,14 +39,13 @@ async function setUp(version: number, replies: Reply[], options?: Partial<Middle
     fetch: (url, init) =>
       fetch(url, init).catch((error: unknown) => (failedUrls.push(url), Promise.reject(error))),
   });
-  const { ai, request } = gatedModel(version, server.url, { ...account, ...options });
+  const request = gatedRequest(server.url, { ...account, ...options });
   const abort = new AbortController();
   const streamErrors: unknown[] = [];
   const common = { ...request, abortSignal: abort.signal };
   const tools = { look: ai.tool({ inputSchema: z.object({}), execute: () => "found" }) };
   return {
     ...account,
-    version,
     server,
     abort,
     failedUrls,
@@ -267,9 +267,8 @@ const ENDINGS: Ending[] = [
   {
     name: "SIGKILL of the caller",
     replies: [{ pause: true }],
-    async act({ version, server, apiKey, customer, progressCharged }) {
+    async act({ server, apiKey, customer, progressCharged }) {
       const settings = JSON.stringify({
-        version,
         modelUrl: server.url,
         baseUrl: holdfast.baseUrl,
         apiKey,
@@ -354,9 +353,9 @@ const ENDINGS: Ending[] = [
   },
 ];
 
-describe.each(AI_VERSIONS)("AI SDK %i bills the right amount and leaves nothing held", (version) => {
+describe("the middleware bills the right amount and leaves nothing held", () => {
   test.each(ENDINGS)("$name", async ({ replies, options, act, result, jobs }) => {
-    const call = await setUp(version, replies, options);
+    const call = await setUp(replies, options);
     expect(await act(call)).toEqual(result);
     await call.client.flush();
 

@@ -1,6 +1,7 @@
+import * as ai from "ai";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { holdfastMiddleware, type MiddlewareOptions } from "../../../lib/sdk/ai/index.ts";
-import { gatedModel } from "./gated-model.ts";
+import { gatedRequest } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { type Reply, startModel } from "./model-server.ts";
 
@@ -11,31 +12,29 @@ const USE = { name: "tiny", tokens: { input: 5, cacheRead: 15, cacheWrite: 0, ou
 
 async function setUp(
   options: Partial<MiddlewareOptions>,
-  { version = 6, reply, send }: { version?: number; reply?: Reply; send?: typeof fetch } = {},
+  { reply, send }: { reply?: Reply; send?: typeof fetch } = {},
 ) {
   const server = await startModel(reply ?? { cachedTokens: 15 });
   onTestFinished(() => server.close());
   const account = await holdfast.createCustomer(10_000, { retryForMs: 0, fetch: send });
-  const { ai, request } = gatedModel(version, server.url, { ...account, ...options });
+  const request = gatedRequest(server.url, { ...account, ...options });
   return {
     ...account,
     call: async () => await ai.streamText({ ...request, onError: () => undefined }).consumeStream(),
   };
 }
 
-test.each<
-  [string, version: number, MiddlewareOptions["providerCost"], cost: string | undefined, errors: number]
->([
-  ["no cost", 6, undefined, undefined, 0],
-  ["an exact cost", 7, () => "0.0105", "0.0105", 0],
-  ["a floating-point cost", 6, ({ outputTokens }) => outputTokens * 0.000_001_1, "0.000033", 0],
-  ["an unknown cost", 6, () => undefined, undefined, 0],
-  ["an invalid cost", 6, () => Number.NaN, undefined, 1],
-  ["a cost function that throws", 6, () => JSON.parse("{"), undefined, 1],
+test.each<[string, MiddlewareOptions["providerCost"], cost: string | undefined, errors: number]>([
+  ["no cost", undefined, undefined, 0],
+  ["an exact cost", () => "0.0105", "0.0105", 0],
+  ["a floating-point cost", ({ outputTokens }) => outputTokens * 0.000_001_1, "0.000033", 0],
+  ["an unknown cost", () => undefined, undefined, 0],
+  ["an invalid cost", () => Number.NaN, undefined, 1],
+  ["a cost function that throws", () => JSON.parse("{"), undefined, 1],
 ])(
   "the middleware bills a call with %s and records its tokens",
-  async (_name, version, providerCost, cost, failures) => {
-    const { call, jobs, client, errors } = await setUp({ providerCost }, { version });
+  async (_name, providerCost, cost, failures) => {
+    const { call, jobs, client, errors } = await setUp({ providerCost });
     await call();
     await client.flush();
     const [job] = await jobs();

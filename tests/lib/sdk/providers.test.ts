@@ -2,21 +2,14 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
-import * as bedrock6 from "amazon-bedrock-v4";
-import * as anthropic6 from "anthropic-v3";
-import * as google6 from "google-v3";
-import * as openai6 from "openai-v3";
-import * as compatible6 from "openai-compatible-v2";
-import * as ai6 from "ai-v6";
-import * as ai7 from "ai";
-import * as bedrock7 from "@ai-sdk/amazon-bedrock";
-import * as anthropic7 from "@ai-sdk/anthropic";
-import * as google7 from "@ai-sdk/google";
-import * as compatible7 from "@ai-sdk/openai-compatible";
-import * as openai7 from "@ai-sdk/openai";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import * as ai from "ai";
+import { createAmazonBedrock } from "@ai-sdk/amazon-bedrock";
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createGoogleGenerativeAI } from "@ai-sdk/google";
+import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
+import { createOpenAI } from "@ai-sdk/openai";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
-import { AI_VERSIONS } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
 
 /** Replies in each protocol, for 20 input tokens and 40 output tokens, of which 30 are reasoning. */
@@ -102,25 +95,20 @@ afterAll(async () => {
   await holdfast.close();
 });
 
-const PACKAGES_6 = { ...bedrock6, ...anthropic6, ...google6, ...openai6, ...compatible6 };
-const PACKAGES_7 = { ...bedrock7, ...anthropic7, ...google7, ...openai7, ...compatible7 };
-
-/** Returns the provider packages for an AI SDK version. Version 6 is cast to version 7's types. */
-function providersOf(version: number) {
-  const packages = version === 7 ? PACKAGES_7 : (PACKAGES_6 as unknown as typeof PACKAGES_7);
+function createProviders() {
   const settings = { baseURL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, apiKey: "test" };
-  const google = packages.createGoogleGenerativeAI(settings);
+  const google = createGoogleGenerativeAI(settings);
   return {
-    anthropic: packages.createAnthropic(settings),
-    "renamed anthropic": packages.createAnthropic({ ...settings, name: "proxy" }),
-    bedrock: packages.createAmazonBedrock({ ...settings, region: "us-east-1" }),
+    anthropic: createAnthropic(settings),
+    "renamed anthropic": createAnthropic({ ...settings, name: "proxy" }),
+    bedrock: createAmazonBedrock({ ...settings, region: "us-east-1" }),
     google,
     "google agent": (agent: string) => google.interactions({ agent: agent as never }),
-    "openai chat": (id: string) => packages.createOpenAI(settings).chat(id),
-    "renamed openai chat": (id: string) => packages.createOpenAI({ ...settings, name: "proxy" }).chat(id),
-    "openai responses": packages.createOpenAI(settings),
-    compatible: packages.createOpenAICompatible({ ...settings, name: "my-llm" }),
-    "compatible named openai": packages.createOpenAICompatible({ ...settings, name: "openai" }),
+    "openai chat": (id: string) => createOpenAI(settings).chat(id),
+    "renamed openai chat": (id: string) => createOpenAI({ ...settings, name: "proxy" }).chat(id),
+    "openai responses": createOpenAI(settings),
+    compatible: createOpenAICompatible({ ...settings, name: "my-llm" }),
+    "compatible named openai": createOpenAICompatible({ ...settings, name: "openai" }),
   };
 }
 
@@ -131,8 +119,8 @@ const NOVA = "us.amazon.nova-2-lite-v1:0";
 const ENABLED = { type: "enabled", budgetTokens: 2_000 };
 
 interface Call {
-  readonly model: [provider: keyof ReturnType<typeof providersOf>, modelId: string];
-  /** Default: `maxOutputTokens: 400`. A `reasoning` level needs AI SDK 7. */
+  readonly model: [provider: keyof ReturnType<typeof createProviders>, modelId: string];
+  /** Default: `maxOutputTokens: 400`. */
   readonly settings?: { maxOutputTokens?: undefined; reasoning?: string };
   readonly options?: object;
   /** The output tokens that the customer can afford. */
@@ -357,113 +345,108 @@ function capsIn(value: unknown, prefix = ""): [string, unknown][] {
   });
 }
 
-describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
-  const ai = version === 7 ? ai7 : (ai6 as unknown as typeof ai7);
-  const cases = <Row extends Call>(rows: Row[]): [string, Row][] =>
-    rows
-      .filter(({ settings }) => version === 7 || !settings?.reasoning)
-      .map((row) => [JSON.stringify([row.model, { ...row.settings, ...row.options, room: row.room }]), row]);
+const cases = <Row extends Call>(rows: Row[]): [string, Row][] =>
+  rows.map((row) => [JSON.stringify([row.model, { ...row.settings, ...row.options, room: row.room }]), row]);
 
-  async function setUp({ model: [provider, modelId], settings, options, room = 100_000 }: Call) {
-    bodies.length = 0;
-    const account = await holdfast.createCustomer(INPUT + room);
-    const create: (id: string) => Parameters<typeof ai.wrapLanguageModel>[0]["model"] =
-      providersOf(version)[provider];
-    const model = ai.wrapLanguageModel({
-      model: create(modelId),
-      middleware: holdfastMiddleware({ ...account, countInputTokens: () => INPUT }),
-    });
-    const request = {
-      model,
-      prompt: "Hello",
-      maxOutputTokens: 400,
-      providerOptions: options as never,
-      ...(settings as object),
-    };
-    return {
-      ...account,
-      generate: () => ai.generateText(request),
-      stream: () => ai.streamText({ ...request, onError: () => {} }).consumeStream(),
-    };
-  }
-
-  test.each(["anthropic", "google", "openai chat", "openai responses", "compatible"] as const)(
-    "a stream of %s that ends early is billed as the provider's failure",
-    async (provider) => {
-      const bills = [];
-      for (const text of ["", "Hi"]) {
-        streamed = { text, more: [] };
-        const call = await setUp({ model: [provider, "tiny"] });
-        await call.stream();
-        const [job] = await call.jobs();
-        bills.push([job?.status, job?.usedUnits, job?.model?.tokens.cacheRead]);
-      }
-      expect(bills).toEqual([
-        ["failed", 0, undefined],
-        ["failed", INPUT + 1, INPUT],
-      ]);
-    },
-  );
-
-  test.each([
-    ["usage", { choices: [], usage: REPLIES["/chat/completions"].usage }, 60],
-    ["an unknown finish reason", { choices: [{ index: 0, delta: {}, finish_reason: "eos" }] }, INPUT + 1],
-  ])("a stream that ends with only %s is complete", async (_name, last, usedUnits) => {
-    streamed = { text: "Hi", more: [last] };
-    const call = await setUp({ model: ["openai chat", "tiny"] });
-    await call.stream();
-    expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits }]);
+async function setUp({ model: [provider, modelId], settings, options, room = 100_000 }: Call) {
+  bodies.length = 0;
+  const account = await holdfast.createCustomer(INPUT + room);
+  const create: (id: string) => Parameters<typeof ai.wrapLanguageModel>[0]["model"] =
+    createProviders()[provider];
+  const model = ai.wrapLanguageModel({
+    model: create(modelId),
+    middleware: holdfastMiddleware({ ...account, countInputTokens: () => INPUT }),
   });
+  const request = {
+    model,
+    prompt: "Hello",
+    maxOutputTokens: 400,
+    providerOptions: options as never,
+    ...(settings as object),
+  };
+  return {
+    ...account,
+    generate: () => ai.generateText(request),
+    stream: () => ai.streamText({ ...request, onError: () => {} }).consumeStream(),
+  };
+}
 
-  test("output that Anthropic replays in a resumed stream is not billed again", async () => {
-    const delta = { type: "text_delta", text: "word ".repeat(100) };
-    streamed = {
-      text: "",
-      more: [
-        ...Array.from({ length: 160 }, () => ({
-          type: "content_block_delta",
-          index: 0,
-          delta,
-          replayed: true,
-        })),
-        { type: "content_block_stop", index: 0 },
-        { type: "message_delta", delta: { stop_reason: "end_turn" }, usage: { output_tokens: 40 } },
-        { type: "message_stop" },
-      ],
-    };
-    const call = await setUp({ model: ["anthropic", SONNET] });
-    await call.stream();
-    expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits: INPUT + 40 }]);
-  });
-
-  test("output that Anthropic repeats in a resumed response is not billed again", async () => {
-    const reply = REPLIES["/messages"];
-    const content = [{ type: "text", text: "word ".repeat(16_000) }];
-    Object.assign(REPLIES, { "/messages": { ...reply, content, incomplete_content: [] } });
-    onTestFinished(() => void Object.assign(REPLIES, { "/messages": reply }));
-    const call = await setUp({ model: ["anthropic", SONNET] });
-    await call.generate();
-    expect(await call.jobs()).toMatchObject([{ usedUnits: INPUT + 40 }]);
-  });
-
-  test.each(cases(BOUNDED))("the hold covers the request: %s", async (_name, row) => {
-    const call = await setUp(row);
-    const options = structuredClone(row.options);
-    await call.generate();
-    expect(Object.fromEntries(capsIn(bodies[0]))).toEqual(row.sent);
-    const [job] = await call.jobs();
-    expect([job?.heldUnits, job?.usedUnits, !!job?.estimated]).toEqual([
-      INPUT + (row.held ?? row.room!),
-      60,
-      false,
+test.each(["anthropic", "google", "openai chat", "openai responses", "compatible"] as const)(
+  "a stream of %s that ends early is billed as the provider's failure",
+  async (provider) => {
+    const bills = [];
+    for (const text of ["", "Hi"]) {
+      streamed = { text, more: [] };
+      const call = await setUp({ model: [provider, "tiny"] });
+      await call.stream();
+      const [job] = await call.jobs();
+      bills.push([job?.status, job?.usedUnits, job?.model?.tokens.cacheRead]);
+    }
+    expect(bills).toEqual([
+      ["failed", 0, undefined],
+      ["failed", INPUT + 1, INPUT],
     ]);
-    expect(row.options).toStrictEqual(options);
-  });
+  },
+);
 
-  test.each(cases(REFUSED))("the call is refused before it starts: %s", async (_name, row) => {
-    const call = await setUp(row);
-    await expect(call.generate()).rejects.toMatchObject({ code: row.code });
-    expect(bodies).toEqual([]);
-    expect(await call.balance()).toEqual({ used: 0, held: 0 });
-  });
+test.each([
+  ["usage", { choices: [], usage: REPLIES["/chat/completions"].usage }, 60],
+  ["an unknown finish reason", { choices: [{ index: 0, delta: {}, finish_reason: "eos" }] }, INPUT + 1],
+])("a stream that ends with only %s is complete", async (_name, last, usedUnits) => {
+  streamed = { text: "Hi", more: [last] };
+  const call = await setUp({ model: ["openai chat", "tiny"] });
+  await call.stream();
+  expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits }]);
+});
+
+test("output that Anthropic replays in a resumed stream is not billed again", async () => {
+  const delta = { type: "text_delta", text: "word ".repeat(100) };
+  streamed = {
+    text: "",
+    more: [
+      ...Array.from({ length: 160 }, () => ({
+        type: "content_block_delta",
+        index: 0,
+        delta,
+        replayed: true,
+      })),
+      { type: "content_block_stop", index: 0 },
+      { type: "message_delta", delta: { stop_reason: "end_turn" }, usage: { output_tokens: 40 } },
+      { type: "message_stop" },
+    ],
+  };
+  const call = await setUp({ model: ["anthropic", SONNET] });
+  await call.stream();
+  expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits: INPUT + 40 }]);
+});
+
+test("output that Anthropic repeats in a resumed response is not billed again", async () => {
+  const reply = REPLIES["/messages"];
+  const content = [{ type: "text", text: "word ".repeat(16_000) }];
+  Object.assign(REPLIES, { "/messages": { ...reply, content, incomplete_content: [] } });
+  onTestFinished(() => void Object.assign(REPLIES, { "/messages": reply }));
+  const call = await setUp({ model: ["anthropic", SONNET] });
+  await call.generate();
+  expect(await call.jobs()).toMatchObject([{ usedUnits: INPUT + 40 }]);
+});
+
+test.each(cases(BOUNDED))("the hold covers the request: %s", async (_name, row) => {
+  const call = await setUp(row);
+  const options = structuredClone(row.options);
+  await call.generate();
+  expect(Object.fromEntries(capsIn(bodies[0]))).toEqual(row.sent);
+  const [job] = await call.jobs();
+  expect([job?.heldUnits, job?.usedUnits, !!job?.estimated]).toEqual([
+    INPUT + (row.held ?? row.room!),
+    60,
+    false,
+  ]);
+  expect(row.options).toStrictEqual(options);
+});
+
+test.each(cases(REFUSED))("the call is refused before it starts: %s", async (_name, row) => {
+  const call = await setUp(row);
+  await expect(call.generate()).rejects.toMatchObject({ code: row.code });
+  expect(bodies).toEqual([]);
+  expect(await call.balance()).toEqual({ used: 0, held: 0 });
 });

@@ -1,6 +1,7 @@
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import * as ai from "ai";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import type { MiddlewareOptions } from "../../../lib/sdk/ai/index.ts";
-import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
+import { gatedRequest } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
 import { sdkHoldWaits } from "../../../lib/sdk/metering/hold-waits.ts";
@@ -8,192 +9,190 @@ import { sdkHoldWaits } from "../../../lib/sdk/metering/hold-waits.ts";
 const holdfast = await startProxiedHoldfast();
 afterAll(() => holdfast.close());
 
-describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
-  async function setUp(limit: number, ...replies: Reply[]) {
-    const server = await startModel(...replies);
-    onTestFinished(() => server.close());
-    const statuses: number[] = [];
-    const waits: { typicalUnits?: number }[] = [];
-    const account = await holdfast.createCustomer(limit, {
-      async fetch(url, init) {
-        const response = await fetch(url, init);
-        if (url.endsWith("/jobs") && init.body) waits.push(JSON.parse(init.body as string).wait);
-        statuses.push(response.status);
-        return response;
-      },
-    });
-    const modelWith = (options: Partial<MiddlewareOptions>) =>
-      gatedModel(version, server.url, {
-        client: account.client,
-        countInputTokens: () => INPUT_TOKENS,
-        ...options,
-      });
-    return { ...account, server, modelWith, statuses, waits };
-  }
-
-  test("model calls inside a run of 300 units bill 300 at most", { tags: ["slow"] }, async () => {
-    const { client, customer, modelWith, balance } = await setUp(10_000);
-    const results = await client.run({ customer, units: 300 }, (parent) => {
-      const { ai, request } = modelWith({ parent });
-      return Promise.allSettled(Array.from({ length: 10 }, () => ai.generateText(request)));
-    });
-    const outcomes = results.map((result): string => ("reason" in result ? result.reason.code : "done"));
-    expect(outcomes.toSorted()).toEqual([...Array(6).fill("done"), ...Array(4).fill("limit_reached")]);
-    expect(await balance()).toEqual({ used: 300, held: 0 });
+async function setUp(limit: number, ...replies: Reply[]) {
+  const server = await startModel(...replies);
+  onTestFinished(() => server.close());
+  const statuses: number[] = [];
+  const waits: { typicalUnits?: number }[] = [];
+  const account = await holdfast.createCustomer(limit, {
+    async fetch(url, init) {
+      const response = await fetch(url, init);
+      if (url.endsWith("/jobs") && init.body) waits.push(JSON.parse(init.body as string).wait);
+      statuses.push(response.status);
+      return response;
+    },
   });
+  const modelWith = (options: Partial<MiddlewareOptions>) =>
+    gatedRequest(server.url, {
+      client: account.client,
+      countInputTokens: () => INPUT_TOKENS,
+      ...options,
+    });
+  return { ...account, server, modelWith, statuses, waits };
+}
 
-  test.each([
-    ["waits for the other call, and is whole", undefined, 80],
-    ["takes what is left once maxWaitMs has passed", 20, 30],
-  ])("a call beside another %s", async (_name, maxWaitMs, words) => {
-    const { customer, modelWith, server, statuses } = await setUp(170, { pause: true }, { tokens: 80 });
-    const { ai, request } = modelWith({ customer, maxWaitMs });
-    const title = ai.streamText(request).text;
-    await expect.poll(() => server.requests.length).toBe(1);
-    const answer = ai.generateText(request);
-    await expect.poll(() => statuses).toContain(402);
-    if (maxWaitMs !== undefined) await answer;
-    server.release();
-    expect([await title, (await answer).text]).toEqual([WORD.repeat(30), WORD.repeat(words)]);
+test("model calls inside a run of 300 units bill 300 at most", { tags: ["slow"] }, async () => {
+  const { client, customer, modelWith, balance } = await setUp(10_000);
+  const results = await client.run({ customer, units: 300 }, (parent) => {
+    const request = modelWith({ parent });
+    return Promise.allSettled(Array.from({ length: 10 }, () => ai.generateText(request)));
   });
+  const outcomes = results.map((result): string => ("reason" in result ? result.reason.code : "done"));
+  expect(outcomes.toSorted()).toEqual([...Array(6).fill("done"), ...Array(4).fill("limit_reached")]);
+  expect(await balance()).toEqual({ used: 300, held: 0 });
+});
 
-  test("a job that the middleware has as its parent is not extended, even before the first call", async () => {
-    const { client, customer, modelWith, balance } = await setUp(10_000);
-    await client.run({ customer, units: 300 }, async (parent) => {
-      modelWith({ parent });
-      expect(await parent.charge(400)).toEqual({ chargedUnits: 300, capped: true });
-    });
-    expect(await balance()).toEqual({ used: 300, held: 0 });
+test.each([
+  ["waits for the other call, and is whole", undefined, 80],
+  ["takes what is left once maxWaitMs has passed", 20, 30],
+])("a call beside another %s", async (_name, maxWaitMs, words) => {
+  const { customer, modelWith, server, statuses } = await setUp(170, { pause: true }, { tokens: 80 });
+  const request = modelWith({ customer, maxWaitMs });
+  const title = ai.streamText(request).text;
+  await expect.poll(() => server.requests.length).toBe(1);
+  const answer = ai.generateText(request);
+  await expect.poll(() => statuses).toContain(402);
+  if (maxWaitMs !== undefined) await answer;
+  server.release();
+  expect([await title, (await answer).text]).toEqual([WORD.repeat(30), WORD.repeat(words)]);
+});
+
+test("a job that the middleware has as its parent is not extended, even before the first call", async () => {
+  const { client, customer, modelWith, balance } = await setUp(10_000);
+  await client.run({ customer, units: 300 }, async (parent) => {
+    modelWith({ parent });
+    expect(await parent.charge(400)).toEqual({ chargedUnits: 300, capped: true });
   });
+  expect(await balance()).toEqual({ used: 300, held: 0 });
+});
 
-  test("parentJobId makes calls children of a run that another process started", async () => {
-    const { client, customer, modelWith } = await setUp(10_000);
-    const run = await client.start({ customer, units: 300 });
-    expect(() => modelWith({ parent: run.id as never })).toThrow(/parentJobId/);
-    expect(() => modelWith({ parent: run, parentJobId: run.id! })).toThrow(/either/);
-    const { ai, request } = modelWith({ customer, parentJobId: run.id! });
-    await ai.streamText(request).consumeStream();
-    await run.settle("completed");
-    expect(await client.jobs.get(run.id!, { customer })).toMatchObject({
-      job: { children: { usedUnits: 50 } },
-    });
+test("parentJobId makes calls children of a run that another process started", async () => {
+  const { client, customer, modelWith } = await setUp(10_000);
+  const run = await client.start({ customer, units: 300 });
+  expect(() => modelWith({ parent: run.id as never })).toThrow(/parentJobId/);
+  expect(() => modelWith({ parent: run, parentJobId: run.id! })).toThrow(/either/);
+  const request = modelWith({ customer, parentJobId: run.id! });
+  await ai.streamText(request).consumeStream();
+  await run.settle("completed");
+  expect(await client.jobs.get(run.id!, { customer })).toMatchObject({
+    job: { children: { usedUnits: 50 } },
   });
+});
 
-  test("after a run's signal has aborted, no call or child starts", async () => {
-    const { client, customer, modelWith, jobs } = await setUp(10_000);
-    const abort = new AbortController();
-    await client.run({ customer, units: 300, signal: abort.signal }, async (parent) => {
-      const { ai, request } = modelWith({ parent });
-      abort.abort();
-      await expect(ai.generateText(request)).rejects.toMatchObject({ name: "AbortError" });
-      await expect(parent.start({ units: 1 })).rejects.toMatchObject({ name: "AbortError" });
-    });
-    expect(await jobs()).toHaveLength(1);
-  });
-
-  test("only a plain call in a run with typical holds sends typicalUnits", async () => {
-    const { client, customer, modelWith, waits } = await setUp(1_000_000);
-    const sent = async (options: Partial<MiddlewareOptions>, more: object = {}) => {
-      const { ai, request } = modelWith(options);
-      await ai.generateText({ ...request, maxOutputTokens: 10_000, ...more });
-      return waits.at(-1)!.typicalUnits;
-    };
-    expect(await sent({ customer })).toBeUndefined();
-    expect(await client.run({ customer, units: 50_000 }, (parent) => sent({ parent }))).toBeUndefined();
-    await client.run({ customer, units: 500_000, holds: "typical" }, async (parent) => {
-      expect(await sent({ parent })).toBe(INPUT_TOKENS + 4_096);
-      expect(await sent({ customer, parentJobId: parent.id! })).toBe(INPUT_TOKENS + 4_096);
-      const tools = { search: { type: "provider", id: "test.search", args: {} } };
-      expect(await sent({ parent }, { tools })).toBeUndefined();
-      const pdf = { type: "file", mediaType: "application/pdf", data: new Uint8Array(9_000) };
-      const prompt = [{ role: "user", content: [pdf] }];
-      expect(await sent({ parent, countInputTokens: undefined }, { prompt })).toBeUndefined();
-    });
-  });
-
-  test("a stream that outgrows its typical hold while a sibling holds the rest is whole, and billed", async () => {
-    const { client, customer, modelWith, server, jobs, balance } = await setUp(10_000, {
-      tokens: 400,
-      pause: true,
-    });
-    await client.run({ customer, units: 1_000, holds: "typical" }, async (parent) => {
-      const sibling = await parent.start({ units: 950 });
-      const { ai, request } = modelWith({ parent });
-      const { text } = ai.streamText({ ...request, maxOutputTokens: 500 });
-      await expect.poll(async () => (await jobs())[2]?.usedUnits, { timeout: 10_000 }).toBe(50);
-      await sibling.settle("completed");
-      server.release();
-      expect(await text).toBe(WORD.repeat(400));
-    });
-    expect(await balance()).toEqual({ used: 420, held: 0 });
-  });
-
-  test("a typical run bills the whole of a stream that its reader aborted, and starts no more children", async () => {
-    const { client, customer, modelWith, server, balance } = await setUp(100_000, {
-      tokens: 400,
-      pause: true,
-    });
-    const parent = await client.start({ customer, units: 1_000, holds: "typical" });
-    const sibling = await parent.start({ units: 950 });
-    const { ai, request } = modelWith({ parent });
-    const abort = new AbortController();
-    const consumed = ai
-      .streamText({ ...request, maxOutputTokens: 500, abortSignal: abort.signal })
-      .consumeStream();
-    await expect.poll(() => server.requests.length, { timeout: 10_000 }).toBe(1);
-    await sibling.settle("completed");
+test("after a run's signal has aborted, no call or child starts", async () => {
+  const { client, customer, modelWith, jobs } = await setUp(10_000);
+  const abort = new AbortController();
+  await client.run({ customer, units: 300, signal: abort.signal }, async (parent) => {
+    const request = modelWith({ parent });
     abort.abort();
-    await consumed;
-    const settled = parent.settle("completed");
-    await balance();
-    const late = parent.start({ units: 1 }).catch((thrown) => thrown);
+    await expect(ai.generateText(request)).rejects.toMatchObject({ name: "AbortError" });
+    await expect(parent.start({ units: 1 })).rejects.toMatchObject({ name: "AbortError" });
+  });
+  expect(await jobs()).toHaveLength(1);
+});
+
+test("only a plain call in a run with typical holds sends typicalUnits", async () => {
+  const { client, customer, modelWith, waits } = await setUp(1_000_000);
+  const sent = async (options: Partial<MiddlewareOptions>, more: object = {}) => {
+    const request = modelWith(options);
+    await ai.generateText({ ...request, maxOutputTokens: 10_000, ...more });
+    return waits.at(-1)!.typicalUnits;
+  };
+  expect(await sent({ customer })).toBeUndefined();
+  expect(await client.run({ customer, units: 50_000 }, (parent) => sent({ parent }))).toBeUndefined();
+  await client.run({ customer, units: 500_000, holds: "typical" }, async (parent) => {
+    expect(await sent({ parent })).toBe(INPUT_TOKENS + 4_096);
+    expect(await sent({ customer, parentJobId: parent.id! })).toBe(INPUT_TOKENS + 4_096);
+    const tools = { search: { type: "provider", id: "test.search", args: {} } };
+    expect(await sent({ parent }, { tools })).toBeUndefined();
+    const pdf = { type: "file", mediaType: "application/pdf", data: new Uint8Array(9_000) };
+    const prompt = [{ role: "user", content: [pdf] }];
+    expect(await sent({ parent, countInputTokens: undefined }, { prompt })).toBeUndefined();
+  });
+});
+
+test("a stream that outgrows its typical hold while a sibling holds the rest is whole, and billed", async () => {
+  const { client, customer, modelWith, server, jobs, balance } = await setUp(10_000, {
+    tokens: 400,
+    pause: true,
+  });
+  await client.run({ customer, units: 1_000, holds: "typical" }, async (parent) => {
+    const sibling = await parent.start({ units: 950 });
+    const request = modelWith({ parent });
+    const { text } = ai.streamText({ ...request, maxOutputTokens: 500 });
+    await expect.poll(async () => (await jobs())[2]?.usedUnits, { timeout: 10_000 }).toBe(50);
+    await sibling.settle("completed");
     server.release();
-    await Promise.all([settled, client.flush()]);
-    expect(await balance()).toEqual({ used: 420, held: 0 });
-    expect(await late).toMatchObject({ code: "limit_reached" });
+    expect(await text).toBe(WORD.repeat(400));
   });
+  expect(await balance()).toEqual({ used: 420, held: 0 });
+});
 
-  test("a call whose job was ended bills nothing more", async () => {
-    const { client, customer, modelWith, server, jobs, balance } = await setUp(10_000, { pause: true });
-    await client.run({ customer, units: 300 }, async (parent) => {
-      const { ai, request } = modelWith({ parent, chargeEveryMs: 600_000 });
-      const consumed = ai.streamText(request).consumeStream();
-      await expect.poll(() => server.requests.length, { timeout: 10_000 }).toBe(1);
-      await client.jobs.settle((await jobs())[1]!.id, { customer, outcome: "cancelled", usedUnits: 0 });
-      await parent.charge(300);
-      server.release();
-      await consumed;
-    });
-    expect(await balance()).toEqual({ used: 300, held: 0 });
+test("a typical run bills the whole of a stream that its reader aborted, and starts no more children", async () => {
+  const { client, customer, modelWith, server, balance } = await setUp(100_000, {
+    tokens: 400,
+    pause: true,
   });
+  const parent = await client.start({ customer, units: 1_000, holds: "typical" });
+  const sibling = await parent.start({ units: 950 });
+  const request = modelWith({ parent });
+  const abort = new AbortController();
+  const consumed = ai
+    .streamText({ ...request, maxOutputTokens: 500, abortSignal: abort.signal })
+    .consumeStream();
+  await expect.poll(() => server.requests.length, { timeout: 10_000 }).toBe(1);
+  await sibling.settle("completed");
+  abort.abort();
+  await consumed;
+  const settled = parent.settle("completed");
+  await balance();
+  const late = parent.start({ units: 1 }).catch((thrown) => thrown);
+  server.release();
+  await Promise.all([settled, client.flush()]);
+  expect(await balance()).toEqual({ used: 420, held: 0 });
+  expect(await late).toMatchObject({ code: "limit_reached" });
+});
 
-  test.each([
-    ["is settled", { code: "limit_reached" }],
-    ["is aborted", { name: "AbortError" }],
-  ])("a call that waits for the job rate ends when its run %s", async (ending, error) => {
-    const { client, customer, modelWith, statuses } = await setUp(1_000);
-    await client.customers.upsert(customer, { jobsPerMinute: 1 });
-    const abort = new AbortController();
-    const parent = await client.start({ customer, units: 500, signal: abort.signal });
-    const { ai, request } = modelWith({ parent });
-    const answer = ai.generateText(request).catch((thrown) => thrown);
-    await expect.poll(() => statuses).toContain(429);
-    if (ending === "is aborted") abort.abort();
-    else await parent.settle("completed");
-    expect(await answer).toMatchObject(error);
-    await parent.settle("completed");
+test("a call whose job was ended bills nothing more", async () => {
+  const { client, customer, modelWith, server, jobs, balance } = await setUp(10_000, { pause: true });
+  await client.run({ customer, units: 300 }, async (parent) => {
+    const request = modelWith({ parent, chargeEveryMs: 600_000 });
+    const consumed = ai.streamText(request).consumeStream();
+    await expect.poll(() => server.requests.length, { timeout: 10_000 }).toBe(1);
+    await client.jobs.settle((await jobs())[1]!.id, { customer, outcome: "cancelled", usedUnits: 0 });
+    await parent.charge(300);
+    server.release();
+    await consumed;
   });
+  expect(await balance()).toEqual({ used: 300, held: 0 });
+});
 
-  test("a waiting call ends when its signal aborts", async () => {
-    const { client, customer, modelWith, jobs } = await setUp(100);
-    const other = await client.start({ customer, units: 100 });
-    const { ai, request } = modelWith({ customer });
-    await expect(ai.generateText({ ...request, abortSignal: AbortSignal.timeout(50) })).rejects.toMatchObject(
-      { name: "TimeoutError" },
-    );
-    await other.settle("completed");
-    expect(await jobs()).toHaveLength(1);
+test.each([
+  ["is settled", { code: "limit_reached" }],
+  ["is aborted", { name: "AbortError" }],
+])("a call that waits for the job rate ends when its run %s", async (ending, error) => {
+  const { client, customer, modelWith, statuses } = await setUp(1_000);
+  await client.customers.upsert(customer, { jobsPerMinute: 1 });
+  const abort = new AbortController();
+  const parent = await client.start({ customer, units: 500, signal: abort.signal });
+  const request = modelWith({ parent });
+  const answer = ai.generateText(request).catch((thrown) => thrown);
+  await expect.poll(() => statuses).toContain(429);
+  if (ending === "is aborted") abort.abort();
+  else await parent.settle("completed");
+  expect(await answer).toMatchObject(error);
+  await parent.settle("completed");
+});
+
+test("a waiting call ends when its signal aborts", async () => {
+  const { client, customer, modelWith, jobs } = await setUp(100);
+  const other = await client.start({ customer, units: 100 });
+  const request = modelWith({ customer });
+  await expect(ai.generateText({ ...request, abortSignal: AbortSignal.timeout(50) })).rejects.toMatchObject({
+    name: "TimeoutError",
   });
+  await other.settle("completed");
+  expect(await jobs()).toHaveLength(1);
 });
 
 test("a run with children is capped at its hold instead of extending it", async () => {
