@@ -44,8 +44,10 @@ interface Compiled {
   accepts(value: JsonValue | undefined, resolveTable: ResolveTable): boolean;
   /** The failure's text, or null when the value is accepted. */
   explain(value: JsonValue | undefined, resolveTable: ResolveTable, path: string): string | null;
-  text: string;
 }
+
+/** Renders a validator for an error. Rendering all of them in advance would add about 80 ms to each start. */
+type Text = () => string;
 
 const MISMATCH = "Value does not match validator.";
 
@@ -70,49 +72,48 @@ export function compileDocumentValidator(json: ValidatorJson): DocumentCheck {
 
 /** Compiles one validator. With `isDocument`, top-level system fields are not treated as extra fields. */
 function compile(json: ValidatorJson, isDocument = false): Compiled {
+  const text: Text = () => renderValidator(json);
   switch (json.type) {
     case "null":
-      return leaf(json, (value) => value === null);
+      return leaf(text, (value) => value === null);
     case "boolean":
-      return leaf(json, (value) => typeof value === "boolean");
+      return leaf(text, (value) => typeof value === "boolean");
     case "string":
-      return leaf(json, (value) => typeof value === "string");
+      return leaf(text, (value) => typeof value === "string");
     case "any":
-      return leaf(json, () => true);
+      return leaf(text, () => true);
     case "number":
-      return leaf(json, (value) => typeof value === "number" || typeOf(value) === "float64");
+      return leaf(text, (value) => typeof value === "number" || typeOf(value) === "float64");
     case "bigint":
     case "commitTs":
-      return leaf(json, (value) => typeOf(value) === "int64");
+      return leaf(text, (value) => typeOf(value) === "int64");
     case "bytes":
-      return leaf(json, (value) => typeOf(value) === "bytes");
+      return leaf(text, (value) => typeOf(value) === "bytes");
     case "id":
-      return compileId(json.tableName, renderValidator(json));
+      return compileId(json.tableName, text);
     case "literal":
-      return compileLiteral(json.value, renderValidator(json));
+      return compileLiteral(json.value, text);
     case "array":
-      return compileArray(json.value, renderValidator(json));
+      return compileArray(json.value, text);
     case "object":
-      return compileObject(json.value, renderValidator(json), isDocument);
+      return compileObject(json.value, text, isDocument);
     case "record":
-      return compileRecord(json.keys, json.values.fieldType, renderValidator(json));
+      return compileRecord(json.keys, json.values.fieldType, text);
     case "union":
-      return compileUnion(json.value, renderValidator(json), isDocument);
+      return compileUnion(json.value, text, isDocument);
     default:
       throw unknownValidatorError(json);
   }
 }
 
-function leaf(json: ValidatorJson, accepts: (value: JsonValue | undefined) => boolean): Compiled {
-  const text = renderValidator(json);
+function leaf(text: Text, accepts: (value: JsonValue | undefined) => boolean): Compiled {
   return {
     accepts,
-    explain: (value, _resolveTable, path) => (accepts(value) ? null : noMatch(value, text, path)),
-    text,
+    explain: (value, _resolveTable, path) => (accepts(value) ? null : noMatch(value, text(), path)),
   };
 }
 
-function compileId(tableName: string, text: string): Compiled {
+function compileId(tableName: string, text: Text): Compiled {
   return {
     accepts(value, resolveTable) {
       if (typeof value !== "string") return false;
@@ -120,22 +121,21 @@ function compileId(tableName: string, text: string): Compiled {
       return id !== null && resolveTable(id.tableNumber) === tableName;
     },
     explain(value, resolveTable, path) {
-      if (typeof value !== "string") return noMatch(value, text, path);
+      if (typeof value !== "string") return noMatch(value, text(), path);
       const id = decodeId(value);
       const found = id === null ? null : resolveTable(id.tableNumber);
-      if (found === null) return noMatch(value, text, path);
+      if (found === null) return noMatch(value, text(), path);
       if (found === tableName) return null;
       const origin = found.startsWith("_") ? "a system table" : `table \`${found}\``;
       return (
         `Found ID "${value}" from ${origin}, which does not match the table name in validator ` +
-        `\`${text}\`.${pathLine(path)}`
+        `\`${text()}\`.${pathLine(path)}`
       );
     },
-    text,
   };
 }
 
-function compileLiteral(literal: JsonValue, text: string): Compiled {
+function compileLiteral(literal: JsonValue, text: Text): Compiled {
   const plain = typeof literal === "string" || typeof literal === "boolean";
   const key = encodeKeyPart(literal);
   const accepts = plain
@@ -146,12 +146,11 @@ function compileLiteral(literal: JsonValue, text: string): Compiled {
     explain: (value, _resolveTable, path) =>
       accepts(value)
         ? null
-        : `\`${renderValue(value)}\` does not match literal validator \`${text}\`.${pathLine(path)}`,
-    text,
+        : `\`${renderValue(value)}\` does not match literal validator \`${text()}\`.${pathLine(path)}`,
   };
 }
 
-function compileArray(element: ValidatorJson, text: string): Compiled {
+function compileArray(element: ValidatorJson, text: Text): Compiled {
   const inner = compile(element);
   return {
     accepts(value, resolveTable) {
@@ -160,14 +159,13 @@ function compileArray(element: ValidatorJson, text: string): Compiled {
       return true;
     },
     explain(value, resolveTable, path) {
-      if (!Array.isArray(value)) return noMatch(value, text, path);
+      if (!Array.isArray(value)) return noMatch(value, text(), path);
       for (let i = 0; i < value.length; i++) {
         const failure = inner.explain(value[i], resolveTable, `${path}[${i}]`);
         if (failure !== null) return failure;
       }
       return null;
     },
-    text,
   };
 }
 
@@ -179,7 +177,7 @@ interface CompiledField {
   inherited: boolean;
 }
 
-function compileObject(fieldsJson: Record<string, FieldJson>, text: string, isDocument: boolean): Compiled {
+function compileObject(fieldsJson: Record<string, FieldJson>, text: Text, isDocument: boolean): Compiled {
   const fields = Object.keys(fieldsJson)
     .toSorted()
     .map((name): CompiledField => {
@@ -206,7 +204,7 @@ function compileObject(fieldsJson: Record<string, FieldJson>, text: string, isDo
       return present === known;
     },
     explain(value, resolveTable, path) {
-      if (!isObject(value)) return noMatch(value, text, path);
+      if (!isObject(value)) return noMatch(value, text(), path);
       for (const field of fields) {
         const inner = readField(value, field);
         if (inner !== undefined) {
@@ -216,7 +214,7 @@ function compileObject(fieldsJson: Record<string, FieldJson>, text: string, isDo
           return (
             `Object is missing the required field \`${field.name}\`. Consider wrapping the field validator in ` +
             `\`v.optional(...)\` if this is expected.\n${pathLine(path)}\nObject: ${renderValue(value)}\n` +
-            `Validator: ${text}`
+            `Validator: ${text()}`
           );
         }
       }
@@ -224,12 +222,11 @@ function compileObject(fieldsJson: Record<string, FieldJson>, text: string, isDo
         if (names.has(name)) continue;
         return (
           `Object contains extra field \`${name}\` that is not in the validator.\n${pathLine(path)}\n` +
-          `Object: ${renderValue(value)}\nValidator: ${text}`
+          `Object: ${renderValue(value)}\nValidator: ${text()}`
         );
       }
       return null;
     },
-    text,
   };
 }
 
@@ -238,7 +235,7 @@ function readField(object: JsonObject, field: CompiledField): JsonValue | undefi
   return object[field.name];
 }
 
-function compileRecord(keysJson: ValidatorJson, valuesJson: ValidatorJson, text: string): Compiled {
+function compileRecord(keysJson: ValidatorJson, valuesJson: ValidatorJson, text: Text): Compiled {
   const keys = compile(keysJson);
   const values = compile(valuesJson);
   return {
@@ -250,7 +247,7 @@ function compileRecord(keysJson: ValidatorJson, valuesJson: ValidatorJson, text:
       return true;
     },
     explain(value, resolveTable, path) {
-      if (!isObject(value)) return noMatch(value, text, path);
+      if (!isObject(value)) return noMatch(value, text(), path);
       for (const key of Object.keys(value).toSorted()) {
         const failure =
           keys.explain(key, resolveTable, `${path}.keys()`) ??
@@ -259,11 +256,10 @@ function compileRecord(keysJson: ValidatorJson, valuesJson: ValidatorJson, text:
       }
       return null;
     },
-    text,
   };
 }
 
-function compileUnion(membersJson: ValidatorJson[], text: string, isDocument: boolean): Compiled {
+function compileUnion(membersJson: ValidatorJson[], text: Text, isDocument: boolean): Compiled {
   // A union with one member behaves exactly like that member, including its error messages.
   if (membersJson.length === 1) return compile(membersJson[0]!, isDocument);
   const literals = new Set<JsonValue>();
@@ -281,8 +277,7 @@ function compileUnion(membersJson: ValidatorJson[], text: string, isDocument: bo
   return {
     accepts,
     explain: (value, resolveTable, path) =>
-      accepts(value, resolveTable) ? null : noMatch(value, text, path),
-    text,
+      accepts(value, resolveTable) ? null : noMatch(value, text(), path),
   };
 }
 
