@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
-import { build, type BuildOptions } from "esbuild";
+import type { BuildOptions } from "esbuild";
 import { convexShimsPlugin } from "./bundle-shims.ts";
 import { LIBRARY_ENTRY_SOURCE } from "./direct/library.ts";
 import { hasUseNodeDirective } from "./use-node.ts";
@@ -14,6 +14,8 @@ export interface Bundle {
   /** CommonJS text whose `module.exports` maps a module path (`dir/file.js`) to its exports. */
   code: string;
   sourceMap: string;
+  /** The files that the bundle was built from, relative to the functions folder. */
+  inputs: string[];
 }
 
 export interface BundleOptions {
@@ -81,6 +83,11 @@ export async function buildFunctions(
   return { functions: await bundleFunctions(functionsDir, options), authConfig };
 }
 
+/** Reads a build that was saved as JSON on a file's first line. That takes a twentieth of the time of bundling. */
+export function readSavedBuild(file: string): FunctionsBuild {
+  return JSON.parse(readFileSync(file, "utf8").split("\n", 1)[0]!) as FunctionsBuild;
+}
+
 /**
  * Returns the file name of `auth.config` in the folder, or null if there is none. Throws if both a .ts and a .js file
  * exist.
@@ -116,6 +123,7 @@ async function bundleRuntime(
     absWorkingDir: functionsDir,
     bundle: true,
     write: false,
+    metafile: true,
     format: "cjs",
     outfile: "functions.js",
     target: "node26",
@@ -129,12 +137,15 @@ async function bundleRuntime(
     logLevel: "silent",
     logOverride: { "empty-import-meta": "silent" },
   };
+  // A process that reads a saved build never loads esbuild.
+  const { build } = await import("esbuild");
   const result = await build(options).catch((error: unknown) => {
     throw describeBuildError(error);
   });
   const text = (ending: string): string =>
     result.outputFiles!.find((file) => file.path.endsWith(ending))!.text;
-  return { runtime, code: text("functions.js"), sourceMap: text("functions.js.map") };
+  const inputs = Object.keys(result.metafile!.inputs);
+  return { runtime, code: text("functions.js"), sourceMap: text("functions.js.map"), inputs };
 }
 
 function describeBuildError(error: unknown): Error {

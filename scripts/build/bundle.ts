@@ -3,14 +3,17 @@ import {
   existsSync,
   globSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  type Stats,
   statSync,
   writeFileSync,
 } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
+import { buildFunctions } from "../../lib/local-convex/bundle.ts";
 
 const ESBUILD_OPTIONS = {
   bundle: true,
@@ -29,6 +32,11 @@ const SETTINGS = [
   "scripts/build/serve-bundle.ts",
   "node_modules/esbuild/package.json",
   "tsconfig.json",
+];
+const FUNCTIONS_SETTINGS = [
+  "lib/local-convex/bundle.ts",
+  "lib/local-convex/bundle-shims.ts",
+  "lib/local-convex/direct/library.ts",
 ];
 
 /**
@@ -75,13 +83,28 @@ export function bundle(root: string, entry: string, output: string): void {
     sourcemap: "inline",
     sourcesContent: false,
   });
-  const paths = Object.keys(metafile.inputs);
+  save(root, file, outputFiles[0]!.text, Object.keys(metafile.inputs), startedAtMs);
+}
+
+/** Saves the build of the Convex functions as `bundle` would, so that a start does not bundle them again. */
+export async function bundleFunctions(root: string, output: string): Promise<void> {
+  const file = join(root, output);
+  if (isCurrent(root, file)) return;
+  const startedAtMs = Date.now();
+  // esbuild's process would otherwise hold over 100 MB for as long as the server runs.
+  const build = await buildFunctions(join(root, "convex")).finally(() => loadEsbuild().stop());
+  const inputs = [...build.functions, build.authConfig].flatMap((each) => each?.inputs ?? []);
+  const paths = ["convex", ...FUNCTIONS_SETTINGS, ...inputs.map((path) => join("convex", path))];
+  save(root, file, `${JSON.stringify(build)}\n`, paths, startedAtMs);
+}
+
+function save(root: string, file: string, text: string, paths: string[], startedAtMs: number): void {
   const inputs = { paths, hash: hashFiles(root, paths) };
   // If a file was saved during the build, the hash may describe newer code than the bundle has. In that case, omit the
   // footer so that the bundle counts as out of date.
-  const wasEdited = paths.some((path) => statSync(join(root, path)).mtimeMs > startedAtMs + 1);
+  const wasEdited = paths.some((path) => (statOf(root, path)?.mtimeMs ?? 0) > startedAtMs + 1);
   const footer = wasEdited ? "" : `${INPUTS_MARK}${JSON.stringify(inputs)}\n`;
-  const contents = Buffer.concat([...outputFiles.map((each) => each.contents), Buffer.from(footer)]);
+  const contents = Buffer.from(text + footer);
   if (existsSync(file) && readFileSync(file).equals(contents)) return;
   const draft = `${file}.${randomUUID()}`;
   mkdirSync(dirname(file), { recursive: true });
@@ -104,10 +127,21 @@ function isCurrent(root: string, file: string): boolean {
 function hashFiles(root: string, paths: string[]): string {
   const hash = createHash("sha256");
   for (const path of [...SETTINGS, ...paths]) {
-    const content = existsSync(join(root, path)) ? readFileSync(join(root, path)) : null;
+    const content = contentOf(root, path);
     hash.update(`${path} ${content?.length ?? "missing"}\n`).update(content ?? "");
   }
   return hash.digest("hex");
+}
+
+/** Undefined for a missing file, and for an input that esbuild generated. */
+const statOf = (root: string, path: string): Stats | undefined =>
+  statSync(join(root, path), { throwIfNoEntry: false });
+
+/** A folder's content is its list of files, so that a new module makes the functions out of date. */
+function contentOf(root: string, path: string): Buffer | string | undefined {
+  const stats = statOf(root, path);
+  if (stats?.isDirectory()) return readdirSync(join(root, path), { recursive: true }).toSorted().join();
+  return stats && readFileSync(join(root, path));
 }
 
 /**

@@ -65,7 +65,7 @@ export async function ensureBuilt(
     });
     if (children.stopping) return;
     if (exit.code !== 0) throw new CliError(`the build failed (${describeExit(exit)}); see the output above`);
-    bundleProcesses(root);
+    await bundleProcesses(root);
     aliasExternals(root);
     writeBuildStamp(root, hash, isQuick);
   } finally {

@@ -1,4 +1,4 @@
-import { bundle, isPrebuilt } from "./bundle.ts";
+import { bundle, bundleFunctions, isPrebuilt } from "./bundle.ts";
 
 /**
  * Bundles must be two folders deep, like scripts/support, because their code finds the project root by a relative
@@ -6,6 +6,7 @@ import { bundle, isPrebuilt } from "./bundle.ts";
  */
 export const WEB_SERVER_BUNDLE = ".next/holdfast/serve.mjs";
 export const ENGINE_BUNDLE = ".next/holdfast/local-convex.mjs";
+export const FUNCTIONS_BUNDLE = ".next/holdfast/functions.build";
 export const EMULATOR_BUNDLE = ".next/holdfast/kinde.mjs";
 /** The bundle that package.json exports as `holdfast/testing`. */
 const TESTING_BUNDLE = ".next/holdfast/testing.mjs";
@@ -16,10 +17,11 @@ export function bundleWebServer(root: string): void {
 }
 
 /** Bundles `holdfast/testing`, and each process of the stack. A bundle needs about 20 MB less memory than its sources. */
-export function bundleProcesses(root: string): void {
+export async function bundleProcesses(root: string): Promise<void> {
   if (isPrebuilt(root)) return;
   bundleWebServer(root);
   bundle(root, "lib/local-convex/main.ts", ENGINE_BUNDLE);
   bundle(root, "lib/emulators/kinde/main.ts", EMULATOR_BUNDLE);
   bundle(root, "lib/testing/start-holdfast.ts", TESTING_BUNDLE);
+  await bundleFunctions(root, FUNCTIONS_BUNDLE);
 }

@@ -55,7 +55,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
       prepared = { payments, modelPort: model, signal };
     },
     async open(running) {
-      // The bundler's process would keep its memory for as long as the demo runs.
+      // In a checkout, seeding starts the bundler's process, which would keep its memory for as long as the demo runs.
       await stopBundler();
       const { payments, modelPort, signal } = prepared;
       const world = await connectToDemo(dataDir, running, payments);

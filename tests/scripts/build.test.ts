@@ -25,6 +25,7 @@ beforeEach(() => {
   write("scripts/start.ts", "");
   write("lib/testing/start-holdfast.ts", "");
   write("lib/local-convex/main.ts", "");
+  write("convex/README.md", "");
   write("lib/emulators/kinde/main.ts", "");
   write("node_modules/next/dist/bin/next", `require("node:fs").mkdirSync(".next");`);
 });

@@ -1,9 +1,12 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { readSavedBuild } from "../../lib/local-convex/bundle.ts";
+import { bundleFunctions } from "../../scripts/build/bundle.ts";
 import { bundleWebServer, WEB_SERVER_BUNDLE } from "../../scripts/build/serve-bundle.ts";
+import { ROOT } from "../../scripts/support/root.ts";
 
 let root = "";
 beforeEach(() => {
@@ -41,6 +44,28 @@ test("the bundle is rewritten only after the sources change", () => {
   writeSources("two");
   bundleWebServer(root);
   expect(run().stdout).toBe("two\n");
+});
+
+test("the saved functions follow an edit, a new module and a deleted one, and are otherwise kept", async () => {
+  mkdirSync(join(root, "convex"));
+  symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
+  const write = (name: string, text: string) => writeFileSync(join(root, "convex", name), text);
+  const saved = async () => {
+    await bundleFunctions(root, "functions.build");
+    const { code } = readSavedBuild(join(root, "functions.build")).functions[0]!;
+    return code.match(/"(?:one|two|new)"/g)?.toSorted();
+  };
+  write("a.ts", 'export { word } from "../scripts/word.ts";');
+  expect(await saved()).toEqual(['"one"']);
+  const { ino } = statSync(join(root, "functions.build"));
+  await saved();
+  expect(statSync(join(root, "functions.build")).ino).toBe(ino);
+  writeSources("two");
+  expect(await saved()).toEqual(['"two"']);
+  write("b.ts", 'export const word = "new";');
+  expect(await saved()).toEqual(['"new"', '"two"']);
+  rmSync(join(root, "convex/b.ts"));
+  expect(await saved()).toEqual(['"two"']);
 });
 
 test("esbuild runs only after an input or a setting has changed", () => {

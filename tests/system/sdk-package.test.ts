@@ -140,7 +140,7 @@ test("the examples' tests type-check and pass with both tarballs", { timeout: 18
   const server = join(cwd, "node_modules/holdfast");
   cpSync(installed, cwd, { recursive: true });
   mkdirSync(server);
-  bundleProcesses(ROOT);
+  await bundleProcesses(ROOT);
   const pack = ["pack", "--silent", "--ignore-scripts", "--pack-destination", folder];
   const { stdout: tarball } = await exec("npm", pack, { cwd: ROOT });
   await exec("tar", ["-xzf", join(folder, tarball.trim()), "--strip-components=1"], { cwd: server });
