@@ -1,5 +1,5 @@
 import jsQR from "jsqr";
-import { PNG } from "pngjs";
+import { PNG, type PNGWithMetadata } from "pngjs";
 import { describe, expect, test } from "vitest";
 import { checkCustomCode, CODE_CHARS_MAX, shortUrl } from "../../../lib/rules/links/code.ts";
 import {
@@ -22,7 +22,7 @@ function codeOf(length: number): string {
   return code;
 }
 
-function pngOf(text: string, options: Partial<QrOptions>): PNG {
+function pngOf(text: string, options: Partial<QrOptions>): PNGWithMetadata {
   const made = qrPng(text, { ...QR_DEFAULTS, ...options });
   if (made.kind !== "ok") throw new Error(made.error.message);
   return PNG.sync.read(Buffer.from(made.png), { checkCRC: true });

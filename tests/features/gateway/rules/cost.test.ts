@@ -91,7 +91,11 @@ test.each<[baseUrl: string, upstreamModel: string, object]>([
   ["https://api.openai.com/v1", "gpt-audio", AUDIO],
   ["https://api.openai.com/v1", "text-embedding-3-small", { input: "0.02", output: "0" }],
   ["https://api.openai.com/v1", "o3", { input: "2", output: "8", cacheRead: "0.5" }],
-  ["https://api.deepseek.com/v1", "deepseek-chat", { input: "0.27", output: "1.1", cacheRead: "0.07" }],
+  [
+    "https://api.deepseek.com/v1",
+    "deepseek-chat-v3-0324",
+    { input: "0.27", output: "1.1", cacheRead: "0.07" },
+  ],
   ["https://api.openai.com/v1", "no-such-model", refused(/does not know/)],
   ["http://localhost:4000/v1", "gpt-4o", refused(/does not know/)],
   ["https://openrouter.ai/api/v1", "google/lyria-3-pro-preview", refused(/no prices/)],
@@ -102,7 +106,7 @@ test.each<[baseUrl: string, upstreamModel: string, object]>([
   ["https://api.mistral.ai/v1", "mistral-large-2411", { catalogRow: "mistral/mistral-large" }],
   ["https://api.deepseek.com", "deepseek-r1-distill", refused(/resembles/)],
   ["https://api.openai.com.example.org/v1", "gpt-5", refused(/not an address/)],
-  ["https://example.org/a.googleapis.com", "gemini-2.5-pro", refused(/not an address/)],
+  ["https://example.org/a.googleapis.com", "gemini-2.5-pro", refused(/does not know/)],
 ])("the catalog at %s for %s, without the network", async (baseUrl, upstreamModel, expected) => {
   vi.stubGlobal("fetch", () => expect.unreachable());
   expect(await catalogCost({ baseUrl, upstreamModel }, NOW_MS)).toMatchObject(
