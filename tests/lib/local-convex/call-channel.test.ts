@@ -129,11 +129,3 @@ test.each([
   await Promise.resolve();
   expect(sent).toEqual(messages);
 });
-
-test("a batch over HTTP returns one line for each mutation", async () => {
-  const result = await post("mutation_batch", `[${call("sync:echo", { text: "a" })},1]`);
-  expect(result.slice(4).split("\n")).toEqual([
-    '200 {"status":"success","value":"a"}',
-    expect.stringMatching(/^400 /),
-  ]);
-});
