@@ -5,7 +5,13 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { compileFunction } from "node:vm";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
-import { generateText, streamText, wrapLanguageModel } from "ai";
+import {
+  createUIMessageStreamResponse,
+  generateText,
+  streamText,
+  toUIMessageStream,
+  wrapLanguageModel,
+} from "ai";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
 import { Holdfast } from "../../../lib/sdk/index.ts";
@@ -117,6 +123,8 @@ test.each<[string, Reply, refunds: boolean]>([
     customer,
     key,
     streamText,
+    createUIMessageStreamResponse,
+    toUIMessageStream,
     wrapLanguageModel,
     middleware: holdfastMiddleware({ client, customer }),
     prompt: "Hi",
