@@ -140,7 +140,8 @@ const statOf = (root: string, path: string): Stats | undefined =>
 /** A folder's content is its list of files, so that a new module makes the functions out of date. */
 function contentOf(root: string, path: string): Buffer | string | undefined {
   const stats = statOf(root, path);
-  if (stats?.isDirectory()) return readdirSync(join(root, path), { recursive: true }).toSorted().join();
+  if (stats?.isDirectory())
+    return readdirSync(join(root, path), { recursive: true, encoding: "utf8" }).toSorted().join();
   return stats && readFileSync(join(root, path));
 }
 
