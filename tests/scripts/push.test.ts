@@ -136,24 +136,42 @@ test(
 
 const PLANS = "{ plans: { loaded: { name, limits: {} } } }";
 
-// Vitest loads modules itself, so only another process shows how Node runs them.
 test.each([
-  ["commonjs", "a.ts", `enum N { a = "Café" }; const name = N.a; export default ${PLANS}`],
-  ["commonjs", "b.js", `const name = require("node:path").basename(__dirname); module.exports = ${PLANS}`],
-  ["commonjs", "c.ts", `import { name } from "own"; export default ${PLANS}`],
-  ["module", "d.ts", `const name = await import.meta.dirname.slice(-6); export default ${PLANS}`],
+  ["commonjs", "enum.ts", `enum N { a = "Own" }; const name = N.a; export default ${PLANS}`],
+  ["commonjs", "require.js", `const { name } = require("own"); module.exports = ${PLANS}`],
+  ["commonjs", "package.ts", `import { name } from "own"; export default ${PLANS}`],
+  [
+    "commonjs",
+    "path.cjs",
+    `const name = require(__filename.replace(/path.cjs/, "lib/name.json")); module.exports = ${PLANS}`,
+  ],
+  [
+    "commonjs",
+    "tsc.js",
+    `Object.defineProperty(exports, "__esModule", { value: true }); const name = "Own"; exports.default = ${PLANS}`,
+  ],
+  ["module", "await.ts", `const { name } = await import("own-ts"); export default ${PLANS}`],
+  ["module", "beside.ts", `import { name } from "./lib/read"; export default ${PLANS}`],
   [
     "module",
-    "e.mjs",
+    "require.mjs",
     `import { createRequire } from "node:module"; const require = createRequire(import.meta.url);
     const { name } = require("own"); export default ${PLANS}`,
   ],
-])("in a %s project, %s runs as its own code would", { tags: ["slow"] }, async (type, name, code) => {
-  write(`${type}/package.json`, JSON.stringify({ type }));
-  write(`${type}/node_modules/own/index.js`, 'exports.name = "Own";');
-  expect(await push(write(`${type}/${name}`, code), "--dry-run")).toMatchObject({
-    status: 0,
-    stdout: expect.stringContaining("+ plan loaded"),
+])("in a %s project, %s runs as its own code would", async (type, name, code) => {
+  const files = {
+    "package.json": JSON.stringify({ type }),
+    "node_modules/own/index.js": 'Object.assign(exports, { name: "Own" });',
+    "node_modules/own-ts/index.ts": 'export * from "./name";',
+    "node_modules/own-ts/name.ts": 'export const name: string = "Own";',
+    "name.json": '"Wrong"',
+    "lib/name.json": '"Own"',
+    "lib/read.ts": `import { readFileSync } from "node:fs";
+      export const name = JSON.parse(readFileSync(new URL("./name.json", import.meta.url), "utf8"));`,
+  };
+  for (const [path, text] of Object.entries(files)) write(`${type}/${path}`, text);
+  expect(await readPriceList(write(`${type}/${name}`, code))).toEqual({
+    plans: { loaded: { name: "Own", limits: {} } },
   });
 });
 
@@ -177,6 +195,7 @@ test.each([
   ["nan.mjs", "export default { plans: { a: { limits: { tokens: NaN } } } }", /plans\.a\.limits\.tokens/],
   ["map.mjs", "export default { plans: new Map() }", /plans must be/],
   ["circle.mjs", "const plans = {}; plans.a = plans; export default { plans }", /nested too deeply/],
+  ["lost.ts", 'export { default } from "./gone"', /lost\.ts: Could not resolve ".\/gone"$/],
   ["named.mjs", "export const plans = {}", /default export/],
   ["throws.mjs", 'throw new Error("no price")', /throws\.mjs: no price/],
   ["mode.json", '{"dryRun":true}', /unknown field "dryRun"/],
