@@ -40,9 +40,9 @@ test("a click on an imported link is priced on the statement and matches the pro
   await expect(page.getByText("Choose its encoding")).toBeVisible();
   await page.getByLabel("Encoding").selectOption("utf-16le");
   await expect(page.getByLabel("Ziel")).toBeVisible();
-  await page.getByLabel("CSV file").setInputFiles([]);
-  // The next file is read in the chosen encoding too.
-  await page.getByLabel("CSV file").setInputFiles(file);
+  // The next file does not inherit that choice.
+  await page.getByLabel("CSV file").setInputFiles({ ...file, name: "next.csv", buffer: Buffer.from(FILE) });
+  await expect(page.getByLabel("Encoding")).toHaveValue("utf-8");
   await page.getByLabel("Ziel").selectOption("target");
   await expect(locateTableRows(page, "First rows")).toHaveCount(3);
   await page.getByRole("button", { name: "Import short links" }).click();

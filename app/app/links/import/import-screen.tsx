@@ -134,7 +134,8 @@ export function ImportScreen(): ReactNode {
           disabled={isRunning}
           // Without this, choosing the same path again after an edit fires no change.
           onClick={({ currentTarget }) => (currentTarget.value = "")}
-          onChange={({ target }) => void choose(target.files?.[0], source.charset)}
+          // Windows-1252 accepts any bytes, so keeping it for the next file would turn a UTF-8 "é" into "Ã©".
+          onChange={({ target }) => void choose(target.files?.[0], source.file ? "utf-8" : source.charset)}
           className="w-full text-sm file:mr-3 file:h-9 file:cursor-pointer file:rounded-md file:border file:border-edge file:px-3 file:font-medium"
         />
         <div className="max-w-sm">
