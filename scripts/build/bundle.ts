@@ -34,6 +34,7 @@ const SETTINGS = [
   "tsconfig.json",
 ];
 const FUNCTIONS_SETTINGS = [
+  "convex/tsconfig.json",
   "lib/local-convex/bundle.ts",
   "lib/local-convex/bundle-shims.ts",
   "lib/local-convex/direct/library.ts",
@@ -87,7 +88,7 @@ export function bundle(root: string, entry: string, output: string): void {
 }
 
 /** Saves the build of the Convex functions as `bundle` would, so that a start does not bundle them again. */
-export async function bundleFunctions(root: string, output: string): Promise<void> {
+export async function saveFunctionsBuild(root: string, output: string): Promise<void> {
   const file = join(root, output);
   if (isCurrent(root, file)) return;
   const startedAtMs = Date.now();

@@ -1,4 +1,4 @@
-import { bundle, bundleFunctions, isPrebuilt } from "./bundle.ts";
+import { bundle, saveFunctionsBuild, isPrebuilt } from "./bundle.ts";
 
 /**
  * Bundles must be two folders deep, like scripts/support, because their code finds the project root by a relative
@@ -23,5 +23,5 @@ export async function bundleProcesses(root: string): Promise<void> {
   bundle(root, "lib/local-convex/main.ts", ENGINE_BUNDLE);
   bundle(root, "lib/emulators/kinde/main.ts", EMULATOR_BUNDLE);
   bundle(root, "lib/testing/start-holdfast.ts", TESTING_BUNDLE);
-  await bundleFunctions(root, FUNCTIONS_BUNDLE);
+  await saveFunctionsBuild(root, FUNCTIONS_BUNDLE);
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { readSavedBuild } from "../../lib/local-convex/bundle.ts";
-import { bundleFunctions } from "../../scripts/build/bundle.ts";
+import { saveFunctionsBuild } from "../../scripts/build/bundle.ts";
 import { bundleWebServer, WEB_SERVER_BUNDLE } from "../../scripts/build/serve-bundle.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 
@@ -51,7 +51,7 @@ test("the saved functions follow an edit, a new module and a deleted one, and ar
   symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
   const write = (name: string, text: string) => writeFileSync(join(root, "convex", name), text);
   const saved = async () => {
-    await bundleFunctions(root, "functions.build");
+    await saveFunctionsBuild(root, "functions.build");
     const { code } = readSavedBuild(join(root, "functions.build")).functions[0]!;
     return code.match(/"(?:one|two|new)"/g)?.toSorted();
   };
