@@ -12,14 +12,14 @@ export const experimental_reuseContext = true;
 
 /** Queries for the ledger screen. They list the newest entries first, unlike `entries.list` in the API. */
 
-/** Lists the cycles before `current`, newest first, back to the first with any usage. */
+/** Lists the cycles before `cycle`, newest first, back to the first with any usage. */
 export const earlierCycles = accountQuery({
   scope: "usage:read",
-  args: { current: v.string() },
+  args: { cycle: v.string() },
   returns: v.array(v.string()),
-  handler: async (ctx, { current }) => {
+  handler: async (ctx, { cycle }) => {
     const { account } = ctx.principal;
-    const { startMs } = requireCycle(account, current, Date.now());
+    const { startMs } = requireCycle(account, cycle, Date.now());
     return cyclesBackTo(account, await firstCycleOf(ctx, account._id), startMs)
       .slice(1)
       .map(({ name }) => name);

@@ -18,7 +18,10 @@ interface Cycles {
 export function useCycles(): Cycles {
   // `useUsage` also refreshes the entitlements from the provider, which include the prices.
   const current = useUsage()?.cycle.name;
-  const earlier = useQuery(api.dashboard.entries.earlierCycles, current === undefined ? "skip" : { current });
+  const earlier = useQuery(
+    api.dashboard.entries.earlierCycles,
+    current === undefined ? "skip" : { cycle: current },
+  );
   return earlier === undefined ? { current: undefined, earlier: [] } : { current, earlier };
 }
 

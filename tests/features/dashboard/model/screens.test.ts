@@ -104,7 +104,7 @@ describe("the newest entries", () => {
 
   test("the earlier cycles reach back to the first with usage of either feature", async () => {
     const earlier = (of = tenant) =>
-      of.query<string[]>("dashboard/entries:earlierCycles", { current: "2026-10" });
+      of.query<string[]>("dashboard/entries:earlierCycles", { cycle: "2026-10" });
     expect(await earlier()).toEqual([]);
     await jobOf(3, "a");
     expect(await earlier()).toEqual([]);
