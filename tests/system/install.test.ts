@@ -58,7 +58,11 @@ beforeEach(() => {
   write(COMPLETE, "registry");
   write({
     ...fakeNpm(),
-    "package.json": JSON.stringify({ dependencies: { next: "2" }, devDependencies: { vitest: "2" } }),
+    "package.json": JSON.stringify({
+      type: "module",
+      dependencies: { next: "2" },
+      devDependencies: { vitest: "2" },
+    }),
     "package-lock.json": COMPLETE[RECORD]!,
     "scripts/start.ts": "console.log(JSON.stringify(process.argv.slice(2)));",
     "bin/vitest": `#!/bin/sh\nprintf '%s\\n' "$NODE_ENV" "$@"\nexit "\${VITEST_EXIT_CODE:-0}"\n`,

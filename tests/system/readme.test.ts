@@ -27,7 +27,7 @@ test(
         .trim()
         .split(" ")
         .slice(1)
-        .map((word) => (word.startsWith("scripts/") ? join(ROOT, word) : word)),
+        .map((word) => (word.includes("scripts/") ? join(ROOT, word) : word)),
     );
     // An earlier plain start has left its key.
     mkdirSync(join(cwd, ".holdfast"));
