@@ -68,7 +68,7 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   await openMenuPage(page, "Entries");
   await expect(locateTableRows(page, "Entries")).toContainText([
     /Refund.*40 tokens/,
-    /Prepaid.*40 tokens/,
+    /Refunded.*40 tokens/,
     /150 tokens/,
   ]);
   await openMenuPage(page, "Jobs");
