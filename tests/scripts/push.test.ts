@@ -207,6 +207,18 @@ test.each([
   });
 });
 
+test.each(["json", "ts"])(
+  "an imported .%s file in Windows-1252 is refused by its name",
+  async (extension) => {
+    write(
+      `latin.${extension}`,
+      Buffer.from(`${extension === "ts" ? "export default " : ""}"Café"`, "latin1"),
+    );
+    const file = write("importer.ts", `import name from "./latin.${extension}"; export default ${PLANS}`);
+    await expect(readPriceList(file)).rejects.toThrow(new RegExp(`latin.${extension} .*UTF-8`));
+  },
+);
+
 test("--correct-fee takes several plans, repeated or separated by commas", { tags: ["slow"] }, async () => {
   const plans = Object.fromEntries(["a", "b", "c", "d"].map((name) => [name, { name, limits: {} }]));
   const file = write("fees.json", JSON.stringify({ plans }));
