@@ -191,13 +191,19 @@ function addFunction(
     path: canonical,
     kind,
     isPublic: fn.isPublic === true,
-    checkArgs: compileValidator(JSON.parse(fn.exportArgs()) as ValidatorJson),
-    checkReturns: returns === null ? null : compileValidator(returns),
+    checkArgs: compileOnUse(JSON.parse(fn.exportArgs()) as ValidatorJson),
+    checkReturns: returns === null ? null : compileOnUse(returns),
     invoke:
       library === null || kind === "action" || fn._handler === undefined
         ? async (args, { requestId }) => ({ text: await invokeLibrary(args, requestId), isValid: false })
         : directInvoker(library, { kind, isPublic: fn.isPublic === true }, fn._handler, returns),
   });
+}
+
+/** Most functions never run in a given process, and compiling all their validators takes a sixth of a start. */
+function compileOnUse(validator: ValidatorJson): ValueCheck {
+  let check: ValueCheck | undefined;
+  return (value, resolveTable) => (check ??= compileValidator(validator))(value, resolveTable);
 }
 
 function readSchema(exports: Record<string, unknown>): SchemaExport {
