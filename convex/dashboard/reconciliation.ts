@@ -16,6 +16,7 @@ import {
   listMeterStatusRows,
 } from "../model/metering/meterStatus";
 import { RECONCILED_FOR_MS } from "../model/metering/reconcileScope";
+import { hasEverHadProvider } from "../model/providers/meters";
 import { anyContainsText, findLastReconciliation } from "../lib/lookups";
 import { findRun } from "../lib/runs";
 import schema from "../schema";
@@ -54,7 +55,7 @@ const UNCHECKED = [
 
 /**
  * Filters the accounts by the state of their meters:
- * - `at_provider`: is reported to a provider, or needs an operator.
+ * - `at_provider`: is reported to a provider.
  * - `trouble`: needs an operator.
  * - `unproven`: not read from the provider since the ledger changed.
  * - `differs`: still differed from the ledger after the last check, or differs because its reports fail.
@@ -109,6 +110,7 @@ export const accounts = operatorQuery({
           async ({ source, name, email }) => source !== "lab" && anyContainsText([name, email], text),
         );
     const rows = candidates.map(async (row) => {
+      if (only === "at_provider" && !(await hasEverHadProvider(ctx, row))) return null;
       const meters = await wantedMeters(row._id);
       return meters.length === 0 ? null : { id: row._id, name: accountName(row), email: row.email, meters };
     });
@@ -184,7 +186,7 @@ function isWanted(
   only: Infer<typeof onlyValidator> | undefined,
 ): boolean {
   if (only === undefined) return true;
-  if (only === "at_provider") return isAtProvider || needsAttention(standing);
+  if (only === "at_provider") return isAtProvider;
   if (only === "differs" && standing === "failing") return isAtProvider && differenceUnits !== 0;
   if (only === "differs")
     return (

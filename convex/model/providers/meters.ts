@@ -62,6 +62,16 @@ export async function isMeterAtProvider(
   return hasExternalProvider({ provider: await providerOfMeter(ctx, meter, account) });
 }
 
+/** False if none of the account's meters is at a provider. This is cheaper than reading its meters. */
+export async function hasEverHadProvider(ctx: Reader, account: Doc<"accounts">): Promise<boolean> {
+  if (hasExternalProvider(account)) return true;
+  for await (const { provider } of ctx.db
+    .query("agreements")
+    .withIndex("by_account", (q) => q.eq("accountId", account._id)))
+    if (provider === "stripe") return true;
+  return false;
+}
+
 /** Returns the operations for a meter that is reported in deltas, or null if its provider accepts totals. */
 export async function findDeltaMeter(ctx: MutationCtx, meter: Doc<"meters">): Promise<DeltaMeter | null> {
   const stripe = await findStripeMeter(ctx, meter);

@@ -32,6 +32,16 @@ async function openReported() {
   };
 }
 
+test("the list of meters at a provider has a Stripe customer, and no local one", async () => {
+  const { backend, service, use } = await openReported();
+  await service("PUT /customers/local", { limits: { tokens: 10 } });
+  await use("local", 5);
+  const list = (only?: string) =>
+    dashboardHelpers(backend()).query("dashboard/reconciliation:accounts", { cursor: null, only });
+  expect((await list()).accounts).toHaveLength(2);
+  expect((await list("at_provider")).accounts).toMatchObject([{ meters: [{ ledgerUnits: 100 }] }]);
+});
+
 test("a lagging summary causes no write, and a busy meter is compared up to a settled hour", async () => {
   const { stripe, reconcile, use, pass, report, reviews } = await openReported();
   stripe.lagMs = 30 * MINUTE_MS;
