@@ -1,9 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { buildFunctions, type FunctionsBuild, readSavedBuild } from "../local-convex/bundle.ts";
 import type { EngineClock } from "../local-convex/clock.ts";
 import { createEngine, type Engine } from "../local-convex/engine.ts";
 import { startServer } from "../local-convex/server.ts";
@@ -12,17 +10,12 @@ import { ShutdownDrain } from "../server/drain.ts";
 import { gatewaySettingsOf } from "../server/gateway/settings.ts";
 import { createWebServer } from "../server/http/node-http.ts";
 import { logLine, processDeps } from "../server/process-deps.ts";
+import { holdfastFunctions } from "./functions.ts";
 import { createTestRequestListener } from "./request-listener.ts";
 
-/** This file and its bundle are both two folders below the package's root. */
-const FUNCTIONS_DIR = join(import.meta.dirname, "../../convex");
-/** This file exists beside the bundle, but not beside the source. */
-const SAVED_BUILD = join(import.meta.dirname, "functions.build");
 const HOST = "127.0.0.1";
 /** Links can be managed, but their redirects are not served. */
 const SHORT_URL = "https://links.invalid";
-
-let build: FunctionsBuild | Promise<FunctionsBuild> | undefined;
 
 export interface Instance {
   readonly engine: Engine;
@@ -47,10 +40,7 @@ export async function startInstance(
   const operator = createOperatorKey();
   const engine = await createEngine({
     dataFile: join(folder, "data.sqlite"),
-    functionsDir: FUNCTIONS_DIR,
-    build: await (build ??= existsSync(SAVED_BUILD)
-      ? readSavedBuild(SAVED_BUILD)
-      : buildFunctions(FUNCTIONS_DIR)),
+    ...(await holdfastFunctions()),
     env: {
       HOLDFAST_SHORT_URL: SHORT_URL,
       ...env,

@@ -6,7 +6,7 @@ import { createEngine, type EngineOptions, type Engine } from "../../../lib/loca
 import type { ExecutorCounts } from "../../../lib/local-convex/executor.ts";
 import type { JsonObject } from "../../../lib/local-convex/values/json.ts";
 import { withFolderCleanup } from "../interrupts.ts";
-import { ROOT } from "../root.ts";
+import { holdfastFunctions } from "../../../lib/testing/functions.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 
 export type Call = <T>(path: string, args: JsonObject) => Promise<T>;
@@ -48,7 +48,7 @@ export async function openEngine(
 ): Promise<LocalEngine> {
   const engine = await createEngine({
     dataFile,
-    functionsDir: join(ROOT, "convex"),
+    ...(await holdfastFunctions()),
     env: engineEnvironment.env,
     ...more,
   });
