@@ -384,6 +384,7 @@ export class Bill {
             day,
             group: `${budget} ${day} ${plan === undefined ? "" : `${plan} ${stripeCustomerOfLine(line)}`}`,
             units: (plan === undefined ? includedUnits : budgetUnits) - keptFreeUnits,
+            isPriced: plan !== undefined,
             ownUnits: plan === undefined ? 0 : dailyUnits,
           };
     if (share) this.days.give(share, dailyUnits);

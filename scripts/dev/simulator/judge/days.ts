@@ -20,6 +20,8 @@ export interface DailyUnitsShare {
   readonly day: number;
   readonly group: string;
   readonly units: number;
+  /** Whether `units` can include overage. Otherwise they are all included, by the day or by the cycle. */
+  readonly isPriced: boolean;
   /** The daily units that this usage received. It is 0 unless the group can also have billable usage. */
   readonly ownUnits: number;
 }
@@ -52,7 +54,7 @@ export class DailyUnits {
    */
   refund(share: DailyUnitsShare, passableUnits: number, apart: readonly DailyUnitsShare[]): number {
     const apartUnits = apart
-      .filter(({ group }) => group === share.group)
+      .filter(({ group, isPriced }) => isPriced && group === share.group)
       .reduce((sum, each) => sum + this.uncovered.get(each)!, 0);
     const otherUnits = Math.max(
       0,
