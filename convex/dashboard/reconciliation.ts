@@ -32,6 +32,8 @@ const PAGE = 10;
  * account can have six meters of 64 counters, and a query can read at most 32,000 rows.
  */
 const ACCOUNTS_READ_MAX = 50;
+/** The accounts without a provider that one query can skip. With 50, a seller of 2,500 such accounts waits two seconds. */
+const ACCOUNTS_SKIPPED_MAX = 500;
 /** Limits for the list of differences: the findings read of each kind, and the accounts shown. */
 const FINDINGS_READ_MAX = 100;
 const DIFFERING_MAX = 10;
@@ -109,8 +111,16 @@ export const accounts = operatorQuery({
       : all.filterWith(
           async ({ source, name, email }) => source !== "lab" && anyContainsText([name, email], text),
         );
+    if (only === "at_provider") {
+      const withProvider = candidates.filterWith((row) => hasEverHadProvider(ctx, row));
+      const ahead = await readBoundedPage(withProvider, {
+        cursor,
+        numItems: 1,
+        maximumRowsRead: ACCOUNTS_SKIPPED_MAX,
+      });
+      if (ahead.rows.length === 0) return { accounts: [], cursor: ahead.cursor };
+    }
     const rows = candidates.map(async (row) => {
-      if (only === "at_provider" && !(await hasEverHadProvider(ctx, row))) return null;
       const meters = await wantedMeters(row._id);
       return meters.length === 0 ? null : { id: row._id, name: accountName(row), email: row.email, meters };
     });

@@ -32,15 +32,20 @@ async function openReported() {
   };
 }
 
-test("the list of meters at a provider has a Stripe customer, and no local one", async () => {
-  const { backend, service, use } = await openReported();
-  await service("PUT /customers/local", { limits: { tokens: 10 } });
-  await use("local", 5);
-  const list = (only?: string) =>
-    dashboardHelpers(backend()).query("dashboard/reconciliation:accounts", { cursor: null, only });
-  expect((await list()).accounts).toHaveLength(2);
-  expect((await list("at_provider")).accounts).toMatchObject([{ meters: [{ ledgerUnits: 100 }] }]);
-});
+test.each([1, 510])(
+  "the list of meters at a provider reaches a Stripe customer behind %i local ones",
+  async (count) => {
+    const { backend, service, use } = await openReported();
+    for (let index = 0; index < count; index++)
+      await service(`PUT /customers/local${index}`, { limits: { tokens: 10 } });
+    await use("local0", 5);
+    const list = (cursor: string | null) =>
+      dashboardHelpers(backend()).query("dashboard/reconciliation:accounts", { cursor, only: "at_provider" });
+    const first = await list(null);
+    const last = count === 1 ? first : await list(first.cursor);
+    expect(last).toMatchObject({ accounts: [{ meters: [{ ledgerUnits: 100 }] }], cursor: null });
+  },
+);
 
 test("a lagging summary causes no write, and a busy meter is compared up to a settled hour", async () => {
   const { stripe, reconcile, use, pass, report, reviews } = await openReported();
