@@ -1,5 +1,6 @@
+import { vi } from "vitest";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
-import { SERVER_SECRET } from "./backend.ts";
+import { SERVER_SECRET, type StoredRow } from "./backend.ts";
 import type { LocalBackend } from "./local-backend.ts";
 import { PRODUCT_OPERATOR_KEY } from "./product.ts";
 
@@ -10,10 +11,20 @@ export function dashboardHelpers(backend: LocalBackend) {
   const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(PRODUCT_OPERATOR_KEY) };
   // oxlint-disable-next-line typescript/no-explicit-any -- tests assert the shapes
   const query = (path: string, args: object = {}) => backend.query<any>(path, { ...keys, ...args });
-  const refresh = () => backend.action("rollups:refresh", keys);
+  /** A plan's edit starts its sweep from a scheduled function, which an immediate run of the rollup can overtake. */
+  const sweepsStarted = () =>
+    vi.waitUntil(
+      async () =>
+        (
+          await backend.readAll<StoredRow & { name: string; state: { kind: string } }>("_scheduled_functions")
+        ).every(({ name, state }) => !name.endsWith(":sweepPlan") || state.kind === "success"),
+      { timeout: 20_000, interval: 5 },
+    );
+  const refresh = () => sweepsStarted().then(() => backend.action("rollups:refresh", keys));
   return {
     keys,
     query,
+    sweepsStarted,
     refresh,
     change: (name: string, args: object) =>
       // oxlint-disable-next-line typescript/no-explicit-any -- as above

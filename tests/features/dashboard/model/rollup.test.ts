@@ -268,7 +268,7 @@ test(
   "with more changed customers than one run computes, the figures state their age and the worker stays healthy",
   { tags: ["slow"] },
   async () => {
-    const { backend, operator, service, query, overview } = await open();
+    const { backend, operator, service, query, overview, sweepsStarted } = await open();
     const count = 40;
     const run = async () => {
       await backend.action("rollups:run", { customersMax: 25 });
@@ -306,6 +306,7 @@ test(
     const beforeEditMs = nowMs;
     passMinutes(1);
     await operator("PUT /plans/pro", { ...PRO, name: "Pro", prices: { tokens: "0.005" } });
+    await sweepsStarted();
     nowMs = passMinutes(2);
     expect(await run()).toMatchObject({ asOfMs: beforeEditMs, goodAtMs: nowMs });
 
