@@ -50,6 +50,9 @@ async function judge(shop: StripeShop, shown: Shown): Promise<string> {
   );
   const billedUsage = usageLines.reduce((sum, { amount }) => sum + amount, 0);
   const shownUsage = cents(payment?.lines.find(({ kind }) => kind === "usage")?.amount ?? "0");
+  const shownRefund = (payment?.lines ?? [])
+    .filter(({ description }) => description === "Refunded usage")
+    .reduce((sum, { amount }) => sum + cents(amount), 0);
   // Stripe rounds each tier of usage separately.
   const isNear = (one: number, other: number) => Math.abs(one - other) < Math.max(1, usageLines.length);
   if (payment === null) {
@@ -62,7 +65,9 @@ async function judge(shop: StripeShop, shown: Shown): Promise<string> {
         if (await isUsageDisputed(shop, shown)) return "usage_disputed";
       } else if (missing !== 0) return "item_delayed";
       else if (invoice === undefined || isDiscounted || isNear(cents(payment.amountDue), due)) return "equal";
-    }
+    } else if ([0, shown.unsentCents].includes(missing - shownRefund) && (await isUsageDisputed(shop, shown)))
+      // A refund's credit reaches the renewal only in the hour of its draft, which a story's clock can jump over.
+      return "usage_disputed";
   }
   const billed = lines.map(({ amount, description }) => `${amount} for ${description}`);
   return JSON.stringify({ id: subscription.id, atMs, payment, billed, due, unsentCents: shown.unsentCents });
