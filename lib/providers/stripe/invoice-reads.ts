@@ -11,7 +11,8 @@ import {
   type FetchedInvoiceLine,
 } from "./invoices.ts";
 import { expandedObject, idOf } from "./expandable.ts";
-import { isBeingPaid, isLate, readInvoiceReturns } from "./reads.ts";
+import { readInvoiceReturns } from "./payment-reads.ts";
+import { isBeingPaid, isLate } from "./reads.ts";
 
 /* Reads a customer's invoices. Each function throws if Stripe cannot be read. */
 

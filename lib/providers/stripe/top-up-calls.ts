@@ -6,7 +6,8 @@ import { requireOkResponse, requireListData, isMissingResourceError } from "./cl
 import { readAll } from "./invoice-reads.ts";
 import { metadataOf, type Pack, parsePurchaseTerms } from "./purchases.ts";
 import { expandedObject, idOf } from "./expandable.ts";
-import { isBeingPaid, readInvoiceReturns } from "./reads.ts";
+import { readInvoiceReturns } from "./payment-reads.ts";
+import { isBeingPaid } from "./reads.ts";
 import { isPayable, type TopUpInvoice } from "./top-up-invoices.ts";
 
 /*

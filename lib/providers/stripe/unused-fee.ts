@@ -3,7 +3,7 @@ import { SECOND_MS } from "../../shared/durations.ts";
 import { discountedAmountOf, invoicesOfPeriod } from "./fee-correction.ts";
 import { amountOf, readAll } from "./invoice-reads.ts";
 import { priceIntervalMonths } from "./price-reads.ts";
-import { readInvoiceReturns } from "./reads.ts";
+import { readInvoiceReturns } from "./payment-reads.ts";
 import { type FetchedCustomer, isLive } from "./subscriptions.ts";
 
 /**

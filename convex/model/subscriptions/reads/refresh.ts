@@ -8,7 +8,8 @@ import {
 import { kindOfSubject } from "../../../../lib/providers/stripe/events";
 import { readChargeback } from "../../../../lib/providers/stripe/invoice-reads";
 import { readPrice } from "../../../../lib/providers/stripe/price-reads";
-import { findSessionId, readCustomer, readPurchase } from "../../../../lib/providers/stripe/reads";
+import { findSessionId, readPurchase } from "../../../../lib/providers/stripe/payment-reads";
+import { readCustomer } from "../../../../lib/providers/stripe/reads";
 import { hasEnded } from "../../../../lib/providers/stripe/subscriptions";
 import { findTopUpId, readTopUp } from "../../../../lib/providers/stripe/top-up-calls";
 import { readUnusedYears } from "../../../../lib/providers/stripe/unused-fee";
