@@ -524,6 +524,7 @@ test("the load script's URLs lead to a refund of its clicks, and to a meter at i
   await press(page, "Reconcile now");
   await expect(page.getByText("Reconciliation complete")).toBeVisible();
   await expect(page.getByText(/^The provider rejects a total of 0/).first()).toBeVisible();
+  await expect(page.getByText("cannot go below 1")).toHaveCount(1);
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);
   const cells = locateTableRows(page, "Meters").first().getByRole("cell");
   // Kinde refuses a total of 0, so its meter stays at 1.
