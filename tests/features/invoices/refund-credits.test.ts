@@ -104,3 +104,13 @@ test("the next payment has the credit, also while the renewal is a draft", async
   await s.pass((await s.statement()).cycle.endMs + 11 * MINUTE_MS - s.backend.nowMs());
   expect([s.stripe.invoices.at(-1)?.status, await due()]).toEqual(["draft", "20.00"]);
 });
+
+test("a credit that waits for a reader that has died is sent when its lease ends", async () => {
+  const s = await open();
+  await s.renew();
+  await s.backend.mutation("model/invoices/queue:claim", { accountId: (await s.acme.get()).accountId });
+  await s.refund();
+  expect(s.stripe.invoiceItems).toEqual([]);
+  await s.pass(10 * MINUTE_MS);
+  expect(s.stripe.invoiceItems).toMatchObject([{ amount: -5000 }]);
+});

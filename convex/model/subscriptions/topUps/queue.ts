@@ -5,7 +5,7 @@ import { HOUR_MS, MINUTE_MS } from "../../../../lib/shared/durations";
 import { monthStartMs } from "../../../../lib/providers/stripe/top-up-invoices";
 import { internal } from "../../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
-import { findNextDueRow } from "../../../lib/leases";
+import { claimRow, findNextDueRow } from "../../../lib/leases";
 import type { TopUpRule } from "../../gate/topUpTrigger";
 import { queueStripeCheck } from "../../inbox/stripeIntake";
 import { setReviewFinding } from "../../reviews/findings";
@@ -58,9 +58,7 @@ export const claim = internalMutation({
     const rule = await findNextDueRow(ctx, "autoTopUps", RUNS_MAX, nowMs);
     if (rule === null) return null;
     const { _id: ruleId, accountId, stripeCustomerId: customer, decidedAtMs } = rule;
-    const [number, leasedUntilMs] = [rule.number + 1, nowMs + LEASE_MS];
-    await ctx.db.patch(ruleId, { number, leasedUntilMs, dueAtMs: leasedUntilMs });
-    await ctx.scheduler.runAt(leasedUntilMs, internal.billing.autoTopUpRuns.run, {});
+    const number = await claimRow(ctx, rule, nowMs + LEASE_MS, internal.billing.autoTopUpRuns.run);
     const fromMs = Math.min(rule.listFromMs, monthStartMs(nowMs) - HOUR_MS);
     return { ticket: { ruleId, number, decidedAtMs }, accountId, customer, fromMs };
   },
