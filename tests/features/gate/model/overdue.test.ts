@@ -182,3 +182,20 @@ test.each([
     days && days * DAY_MS,
   );
 });
+
+test("a choice of null does not depend on the audit log", async () => {
+  await set(null);
+  const [entry] = (await backend.readAll("audit")).slice(-1);
+  await backend.patchRow(entry!._id, { action: "link_settings_saved" });
+  expect(await get()).toMatchObject({ overdueBlockDays: null });
+});
+
+test.each([
+  [true, null],
+  [false, 14],
+])("a null from an earlier release, with a logged choice %s, is %s days", async (isChosen, days) => {
+  await (isChosen ? set(null) : operatorCaller(backend).mutation("settings:save", { checkout: {} }));
+  await backend.patchRow((await backend.readAll("settings"))[0]!._id, { overdueBlockDays: null });
+  await operatorCaller(backend).mutation("settings:save", { allowLinkFallbacks: true });
+  expect(await get()).toMatchObject({ overdueBlockDays: days, blocksKindeCustomers: false });
+});
