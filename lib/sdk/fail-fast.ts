@@ -1,5 +1,4 @@
 import { type ApiOptions, apiUrlOf, type Call, type RequestOptions, RETRY_FOR_MS } from "./api.ts";
-import { defaultFetch } from "./default-fetch.ts";
 import { HoldfastConnectionError, isApiError, isOutage, requireInteger } from "./errors.ts";
 import { backoffMs, fetchTransport, sleep } from "./transport.ts";
 
@@ -69,7 +68,7 @@ async function untilDeadline<Result>(
 }
 
 function isDown(options: ApiOptions): Promise<boolean> {
-  return fetchTransport(options.fetch ?? defaultFetch)({
+  return fetchTransport(options.fetch ?? fetch)({
     method: "GET",
     url: apiUrlOf(options.baseUrl).replace(/v1$/, "health"),
     headers: {},
@@ -78,8 +77,5 @@ function isDown(options: ApiOptions): Promise<boolean> {
     retryForMs: 0,
     isIdempotent: true,
     retryRateLimits: false,
-  }).then(
-    ({ status }) => status >= 500,
-    () => true,
-  );
+  }).then(({ status }) => status >= 500, isOutage);
 }

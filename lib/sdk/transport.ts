@@ -1,4 +1,5 @@
 import { HoldfastConnectionError } from "./errors.ts";
+import { watchConnection } from "./silent-connection.ts";
 
 export type Fetch = (
   url: string,
@@ -8,7 +9,10 @@ export type Fetch = (
     Partial<Pick<Response, "arrayBuffer">> & { readonly headers: Pick<Headers, "get"> }
 >;
 
-/** Sends a request once and rejects when no response arrives within its timeout. */
+/**
+ * Sends a request once. Rejects with a `HoldfastConnectionError` when no response arrives within its timeout. Any other
+ * error is a fault of the program, so it is not retried and does not count as an outage.
+ */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
 
 export interface HttpRequest {
@@ -58,9 +62,10 @@ export async function send<
   let deadlineMs: number | undefined;
   for (let attempt = 0; ; attempt++) {
     request.signal?.throwIfAborted();
-    const result = await transport(request).catch((cause: unknown) => {
+    const result = await transport(request).catch((error: unknown) => {
       request.signal?.throwIfAborted();
-      return new HoldfastConnectionError(reasonOf(cause), { cause });
+      if (error instanceof HoldfastConnectionError) return error;
+      throw error;
     });
     const hasFailed = result instanceof HoldfastConnectionError;
     const isLost = hasFailed
@@ -87,20 +92,19 @@ export function fetchTransport(fetch: Fetch, download?: "text" | "bytes"): Trans
   return async ({ method, url, headers, body, timeoutMs, signal }) => {
     const attempt = new AbortController();
     const abort = (): void => attempt.abort();
-    const timer = setTimeout(() => attempt.abort(new Error("ETIMEDOUT")), timeoutMs);
+    const closeIfSilent = watchConnection(url);
+    const timer = setTimeout(() => {
+      attempt.abort(new Error("ETIMEDOUT"));
+      closeIfSilent();
+    }, timeoutMs);
     signal?.addEventListener("abort", abort);
     try {
       // Following a redirect would turn a POST into a GET.
-      const response = await fetch(url, {
-        method,
-        headers,
-        body,
-        redirect: "manual",
-        signal: attempt.signal,
-      });
+      const init = { method, headers, body, redirect: "manual", signal: attempt.signal } as const;
+      const response = await overNetwork(() => fetch(url, init));
       const header = (name: string): string | null => response.headers.get(name);
       if (download === undefined || response.status !== 200)
-        return parseResponse(response.status, await response.text(), header);
+        return parseResponse(response.status, await overNetwork(() => response.text()), header);
       return { ...parseResponse(200, "", header), body: await readFile(response, download) };
     } finally {
       clearTimeout(timer);
@@ -109,13 +113,22 @@ export function fetchTransport(fetch: Fetch, download?: "text" | "bytes"): Trans
   };
 }
 
+/** Runs a step that waits for the server, and reports its failure as a connection error. */
+export async function overNetwork<Result>(step: () => Promise<Result>): Promise<Result> {
+  try {
+    return await step();
+  } catch (cause) {
+    throw new HoldfastConnectionError(reasonOf(cause), { cause });
+  }
+}
+
 async function readFile(
   response: Awaited<ReturnType<Fetch>>,
   as: "text" | "bytes",
 ): Promise<string | Uint8Array> {
   if (response.arrayBuffer === undefined)
     throw new TypeError("fetch must support arrayBuffer() to download a file");
-  const bytes = new Uint8Array(await response.arrayBuffer());
+  const bytes = new Uint8Array(await overNetwork(response.arrayBuffer.bind(response)));
   // Decode the bytes here, because `response.text()` would drop the byte order mark that a caller can request with
   // `bom`.
   return as === "bytes" ? bytes : new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
@@ -163,13 +176,13 @@ function parseRetryAfter(header: string | null): number | null {
 /**
  * Returns the underlying reason for a network error, such as `ECONNREFUSED`. `fetch` puts the system error in `cause`.
  * If the host has several addresses, that cause is an `AggregateError` with one error per address, and the first is
- * used.
+ * used. It avoids `instanceof`, because under Jest the errors of `fetch` come from another realm.
  */
 function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  if ("code" in error && typeof error.code === "string") return error.code;
-  const inner: unknown = error instanceof AggregateError ? error.errors[0] : error.cause;
-  return inner === undefined ? error.message : reasonOf(inner);
+  const { code, errors, cause, message } = (error ?? {}) as Partial<AggregateError & { code: unknown }>;
+  if (typeof code === "string") return code;
+  const inner: unknown = errors?.[0] ?? cause;
+  return inner === undefined ? (message ?? String(error)) : reasonOf(inner);
 }
 
 export function backoffMs(attempt: number, retryAfterMs: number | null): number {

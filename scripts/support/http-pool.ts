@@ -5,6 +5,7 @@ import https from "node:https";
 import {
   type HttpRequest,
   type HttpResponse,
+  overNetwork,
   parseResponse,
   type Transport,
 } from "../../lib/sdk/transport.ts";
@@ -49,6 +50,10 @@ export function createPool(origin: string, connections: number): Pool {
       outgoing.end(body);
     });
 
-  const pool: Pool = { transport, requests: 0, close: () => agent.destroy() };
+  const pool: Pool = {
+    transport: (request) => overNetwork(() => transport(request)),
+    requests: 0,
+    close: () => agent.destroy(),
+  };
   return pool;
 }

@@ -3,9 +3,11 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { bundleProcesses } from "../../scripts/build/serve-bundle.ts";
+import { freePort } from "../../scripts/stack/ports.ts";
 import { ROOT } from "../../scripts/support/root.ts";
+import { Holdfast } from "../../lib/sdk/index.ts";
 import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
 import { addChatExample, installSdk, symlinkDependency } from "../helpers/packages.ts";
 import { startModel, WORD } from "../lib/sdk/model-server.ts";
@@ -28,6 +30,52 @@ beforeAll(() => installSdk(installed), 120_000);
 test("the package loads without any other package", async () => {
   const script = 'import("@holdfast/sdk").then((sdk) => process.stdout.write(typeof sdk.Holdfast))';
   expect((await exec(process.execPath, ["-e", script], { cwd: installed })).stdout).toBe("function");
+});
+
+const ENFORCED_LIMIT = `
+const { Holdfast } = await import("@holdfast/sdk");
+const { default: assert } = await import("node:assert/strict");
+async function check() {
+  const options = { baseUrl: process.env.HOLDFAST_URL, apiKey: process.env.HOLDFAST_API_KEY, retryForMs: 0 };
+  const job = new Holdfast(options).run({ customer: "acme", units: 11, failOpen: true }, () => {});
+  await assert.rejects(job, { code: "limit_reached" });
+  const closed = new Holdfast({ ...options, baseUrl: process.env.CLOSED_URL });
+  await assert.rejects(closed.usage.get(), { reason: "ECONNREFUSED" });
+}`;
+
+describe("a failOpen job over its limit is refused", () => {
+  const cwd = join(folder, "runtimes");
+  let env: NodeJS.ProcessEnv;
+  beforeAll(async () => {
+    cpSync(installed, cwd, { recursive: true });
+    for (const name of ["jest", "vitest", "undici-v6", "undici-v7"]) symlinkDependency(cwd, name);
+    const holdfast = await startHoldfast();
+    await new Holdfast(holdfast).customers.upsert("acme", { limits: { tokens: 10 } });
+    env = {
+      PATH: process.env.PATH,
+      NODE_ENV: "test",
+      HOLDFAST_URL: holdfast.baseUrl,
+      HOLDFAST_API_KEY: holdfast.apiKey,
+      CLOSED_URL: `http://127.0.0.1:${await freePort()}`,
+    };
+    return () => holdfast.close();
+  });
+
+  const inRunner = `${ENFORCED_LIMIT} test("limit", check);`;
+  const beside = (undici: string) => `import "${undici}"; ${ENFORCED_LIMIT} await check();`;
+  test.each([
+    [
+      "in Jest",
+      inRunner,
+      "--experimental-vm-modules node_modules/jest/bin/jest.js --transform={} --no-cache",
+    ],
+    ["in Vitest's vmThreads", inRunner, "node_modules/vitest/vitest.mjs run --globals --pool=vmThreads"],
+    ["beside undici 6", beside("undici-v6"), "limit.test.js"],
+    ["beside undici 7", beside("undici-v7"), "limit.test.js"],
+  ])("%s", async (_name, source, args) => {
+    writeFileSync(join(cwd, "limit.test.js"), source);
+    await expect(exec(process.execPath, args.split(" "), { cwd, env })).resolves.toBeDefined();
+  });
 });
 
 test("the package installs beside AI SDK 5", async () => {

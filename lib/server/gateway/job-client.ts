@@ -44,9 +44,7 @@ export function jobClient(
       };
       handled = (await route.handle(context)) as PlainResponse;
     } catch (error) {
-      // The error is returned as a response, because `send` would retry an exception.
-      if (error instanceof UnconfirmedPayer)
-        return { status: 0, body: error, requestId: null, retryAfterMs: null };
+      if (error instanceof UnconfirmedPayer) throw error;
       handled = errorResponse(error, deps, route);
     }
     const { status, text, headers } = handled;
@@ -72,7 +70,6 @@ export function jobClient(
     // outcome.
     const rules = { retryForMs, isIdempotent: true, retryRateLimits: true, waitsForJobs: true, signal };
     const response = await send(() => handle(route, jobId, fields), rules);
-    if (response.body instanceof UnconfirmedPayer) throw response.body;
     return responseBodyOrThrow(response, "The gate");
   };
   const defer = (work: Promise<unknown>): void => void work.catch(onError);

@@ -163,3 +163,30 @@ test("aborts a job on the local clock when no heartbeat gets through", async () 
   expect(job.signal.reason).toMatchObject({ code: "lease_lost" });
   expect(vi.getTimerCount()).toBe(0);
 });
+
+const textResponse = (text: Response["text"]) => ({ status: 200, headers: new Headers(), text });
+
+test.each<[string, Fetch, { calls: number; error?: string }]>([
+  ["fetch rejects", () => Promise.reject(new TypeError("fetch failed")), { calls: 1 }],
+  [
+    "the body is cut off",
+    async () => textResponse(() => Promise.reject(new TypeError("terminated"))),
+    { calls: 1 },
+  ],
+  [
+    "the SDK itself throws",
+    async () => ({ ...textResponse(async () => "{}"), headers: null! }),
+    { calls: 0, error: "TypeError" },
+  ],
+])(
+  "failOpen runs the work only after a failure of the network: %s",
+  async (_name, fetch, { calls, error }) => {
+    const { client } = setUp({ fetch, retryForMs: 0 });
+    const work = vi.fn<() => void>();
+    const thrown = await client.run({ units: 1, failOpen: true }, work).then(
+      () => undefined,
+      ({ name }: Error) => name,
+    );
+    expect([work.mock.calls.length, thrown]).toEqual([calls, error]);
+  },
+);

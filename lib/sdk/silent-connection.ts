@@ -1,0 +1,51 @@
+/*
+ * Node's `fetch` uses HTTP/2, where a timeout ends only its stream. Every retry and health check would then wait on the
+ * same silent connection. `fetch` has no option for this, but its diagnostics channel reports each request's socket.
+ */
+
+interface Socket {
+  readonly alpnProtocol?: string | false;
+  readonly bytesRead: number;
+  destroy(): void;
+}
+
+interface SentRequest {
+  readonly request: { readonly origin: string };
+  readonly socket: Socket;
+}
+
+const { process } = globalThis as unknown as {
+  readonly process?: {
+    readonly versions?: { readonly undici?: string };
+    getBuiltinModule(name: "node:diagnostics_channel"): {
+      subscribe(channel: string, listener: (message: SentRequest) => void): void;
+    };
+  };
+};
+
+/** The `fetch` of other runtimes has no such channel. */
+const HAS_HTTP2_FETCH = Number.parseInt(process?.versions?.undici ?? "") >= 8;
+
+/** The HTTP/2 connection that was last used for each origin that the SDK calls. */
+const sockets = new Map<string, Socket | null>();
+
+function rememberSocket({ request: { origin }, socket }: SentRequest): void {
+  if (sockets.has(origin) && socket.alpnProtocol === "h2") sockets.set(origin, socket);
+}
+
+/** Returns a function that closes the connection to `url` if nothing has arrived on it since this call. */
+export function watchConnection(url: string): () => void {
+  const { origin, protocol } = new URL(url);
+  if (HAS_HTTP2_FETCH && protocol === "https:" && !sockets.has(origin)) {
+    if (sockets.size === 0)
+      process!
+        .getBuiltinModule("node:diagnostics_channel")
+        .subscribe("undici:client:sendHeaders", rememberSocket);
+    sockets.set(origin, null);
+  }
+  const socket = sockets.get(origin);
+  const bytesRead = socket?.bytesRead;
+  return () => {
+    if (socket?.bytesRead === bytesRead) socket?.destroy();
+  };
+}
