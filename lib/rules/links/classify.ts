@@ -83,15 +83,22 @@ function requestVerdict(
   findBot: FindBot,
 ): ClickVerdict {
   if (method.toUpperCase() === "HEAD") return { class: "head", rule: "method: HEAD" };
-  for (const name of PURPOSE_HEADERS) {
-    const value = cut(headers.get(name), PURPOSE_CHARS_MAX)?.toLowerCase() ?? "";
-    const purpose = value.split(/[;,\s]+/).find((word) => PREFETCH_PURPOSES.has(word));
-    if (purpose !== undefined) return { class: "prefetch", rule: `${name}: ${purpose}` };
-  }
+  const prefetch = findPrefetchHeader(headers);
+  if (prefetch !== null) return { class: "prefetch", rule: prefetch };
   if (agent === null) return { class: "bot", rule: "no agent" };
   const known = findBot(agent);
   if (known !== null) return { class: "bot", rule: `isbot: ${cut(known, RULE_QUOTE_CHARS_MAX)}` };
   return { class: "billable", rule: "no rule against it" };
+}
+
+/** Returns the header which says that nobody has opened the URL yet, such as `sec-purpose: prefetch`, or null. */
+export function findPrefetchHeader(headers: ClickRequest["headers"]): string | null {
+  for (const name of PURPOSE_HEADERS) {
+    const value = cut(headers.get(name), PURPOSE_CHARS_MAX)?.toLowerCase() ?? "";
+    const purpose = value.split(/[;,\s]+/).find((word) => PREFETCH_PURPOSES.has(word));
+    if (purpose !== undefined) return `${name}: ${purpose}`;
+  }
+  return null;
 }
 
 /** The response that the visitor got: a redirect, or a page that says the link is unavailable. */

@@ -6,13 +6,14 @@ import { stringifySetCookie } from "cookie";
 import { z } from "zod";
 import { errorResponse } from "../api/error-response.ts";
 import { convexApi } from "../backend/convex-functions.ts";
+import { findPrefetchHeader } from "../../rules/links/classify.ts";
 import { SECOND_MS } from "../../shared/durations.ts";
 import { OPERATOR_SESSION_MS } from "../../shared/operator-token.ts";
 import { problemResponse } from "../api/responses.ts";
 import { BackendError } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { PlainRequest, PlainResponse } from "../http/messages.ts";
-import { NO_STORE, SIGN_OUT_FAILED_PAGE } from "../http/notice-page.ts";
+import { NO_STORE, PREFETCH_REFUSED, SIGN_OUT_FAILED_PAGE } from "../http/notice-page.ts";
 import { readSmallBody } from "../http/small-body.ts";
 import { isHttpSite, OPERATOR_SIGN_IN_PATH } from "../site.ts";
 import { hashApiKey } from "./api-keys.ts";
@@ -53,6 +54,7 @@ export function showSignIn(request: PlainRequest): PlainResponse {
 /** `GET /api/auth/logout`. The cookie stays if the session could not be ended, so that the operator can try again. */
 export async function signOut(request: PlainRequest, deps: ServerDeps): Promise<PlainResponse> {
   if (!isSameOriginRequest(request)) return redirect("/");
+  if (findPrefetchHeader(request.headers) !== null) return PREFETCH_REFUSED;
   const accessToken = await validOperatorTokenOrNull(deps.readSessionToken(request), deps);
   try {
     if (accessToken !== null)

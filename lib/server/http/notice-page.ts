@@ -134,3 +134,10 @@ export const unfinishedSignInPage = (status: number): PlainResponse =>
       "happening, the site's operator can run npm run doctor to find the cause.",
     links: [{ href: "/app", name: "Go to your account" }],
   });
+
+/** The response to a prefetch of the sign-out link. A browser would reuse a success or a redirect for the real visit. */
+export const PREFETCH_REFUSED: PlainResponse = {
+  status: 403,
+  headers: { "cache-control": NO_STORE },
+  text: null,
+};

@@ -94,7 +94,14 @@ const sentForms = () =>
 
 test("a sign-out revokes both tokens, unless it is a prefetch or comes from another site", async () => {
   provider.mockClear();
-  for (const headers of [FOREIGN, { ...OWN, purpose: "prefetch" }, {}]) await requestRoute("logout", headers);
+  const prefetches = [
+    { purpose: "prefetch" },
+    { "sec-purpose": "prefetch;prerender" },
+    { "next-router-prefetch": "1" },
+  ];
+  for (const headers of [FOREIGN, ...prefetches.map((header) => ({ ...OWN, ...header }))])
+    expect((await requestRoute("logout", headers)).cookieLines).toEqual([]);
+  await requestRoute("logout", {});
   expect(sentForms()).toEqual([]);
   await requestRoute("logout", OWN);
   const client = { client_id: "web", client_secret: "s".repeat(48) };
