@@ -5,6 +5,7 @@ import { equalInConstantTime } from "../lib/shared/secrets";
 import { operatorMutation, operatorQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { operatorSessionId } from "./lib/operators";
+import { restoreFields } from "./lib/sessions";
 import { writeAuditLog } from "./model/records/auditLog";
 
 export const experimental_reuseContext = true;
@@ -41,7 +42,7 @@ export const open = operatorMutation({
       details: { role },
       nowMs,
     });
-    return await ctx.db.insert("operatorSessions", { keyHash });
+    return await ctx.db.insert("operatorSessions", { keyHash, ...restoreFields(nowMs) });
   },
 });
 

@@ -4,13 +4,7 @@ import { SESSIONS_PER_USER_MAX } from "../lib/rules/accounts/sessions";
 import { internalQuery } from "./_generated/server";
 import { requireSignedIn, signedInClaimsValidator } from "./lib/callers";
 import { serverMutation, serverQuery } from "./lib/functions";
-import {
-  findSession,
-  hasSignedOut,
-  sessionArgs,
-  sessionStatus,
-  sessionStatusValidator,
-} from "./lib/sessions";
+import { findSession, isOpenFor, restoreFields, sessionArgs } from "./lib/sessions";
 
 export const experimental_reuseContext = true;
 
@@ -19,15 +13,18 @@ export const open = serverMutation({
   args: { kindeUserId: v.string(), sessionId: v.string(), previousId: v.optional(v.string()) },
   returns: v.string(),
   handler: async (ctx, { kindeUserId, sessionId, previousId }) => {
-    // A browser that signs in again keeps its session, so that its sign-out also ends copies of its older cookies.
-    if (previousId !== undefined && (await sessionStatus(ctx, kindeUserId, previousId)) === "open")
-      return previousId;
+    // A browser has one session, so that its sign-out also ends copies of its older cookies.
+    const previous = await findSession(ctx, previousId);
+    if (previous !== null) {
+      if (isOpenFor(previous, kindeUserId)) return previous.sessionId;
+      await ctx.db.delete(previous._id);
+    }
     const sessions = await ctx.db
       .query("sessions")
       .withIndex("by_user", (q) => q.eq("kindeUserId", kindeUserId).eq("isEnded", false))
       .take(SESSIONS_PER_USER_MAX);
     if (sessions.length === SESSIONS_PER_USER_MAX) await ctx.db.delete(sessions[0]!._id);
-    await ctx.db.insert("sessions", { sessionId, kindeUserId, isEnded: false });
+    await ctx.db.insert("sessions", { sessionId, kindeUserId, isEnded: false, ...restoreFields(Date.now()) });
     return sessionId;
   },
 });
@@ -38,17 +35,16 @@ export const end = serverMutation({
   returns: v.null(),
   handler: async (ctx, { sessionId }) => {
     const session = await findSession(ctx, sessionId);
-    if (session === null || session.isEnded) return null;
-    if (await hasSignedOut(ctx, session.kindeUserId)) await ctx.db.delete(session._id);
-    else await ctx.db.patch(session._id, { isEnded: true });
+    if (session !== null) await ctx.db.delete(session._id);
     return null;
   },
 });
 
 export const status = serverQuery({
   args: { kindeUserId: v.string(), ...sessionArgs },
-  returns: sessionStatusValidator,
-  handler: (ctx, { kindeUserId, sessionId }) => sessionStatus(ctx, kindeUserId, sessionId),
+  returns: v.union(v.literal("open"), v.literal("ended")),
+  handler: async (ctx, { kindeUserId, sessionId }) =>
+    isOpenFor(await findSession(ctx, sessionId), kindeUserId) ? ("open" as const) : ("ended" as const),
 });
 
 /** Authenticates the caller of an action, which cannot read the database itself. */

@@ -10,7 +10,7 @@ import type { Doc } from "../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../_generated/server";
 import { findOperator, findSessionOperator, type Operator, operatorSessionId } from "./operators";
 import { refuse } from "./refuse";
-import { sessionArgs, sessionStatus } from "./sessions";
+import { findSession, isOpenFor, sessionArgs } from "./sessions";
 
 /** Authenticates a caller by the server secret, a key or a token. */
 
@@ -69,7 +69,7 @@ export function forwardedKeyHash({ serverSecret, keyHash }: ServerCredentials): 
   return keyHash ?? refuse("unauthorized", "An API key is required");
 }
 
-/** Throws `unauthorized` without a valid token, or after its session has ended. */
+/** Throws `unauthorized` without a valid token and an open session of its user. */
 export async function requireSignedIn(
   ctx: Pick<QueryCtx, "db" | "auth">,
   sessionId: string | undefined,
@@ -77,8 +77,7 @@ export async function requireSignedIn(
   const identity = await ctx.auth.getUserIdentity();
   if (identity === null) refuse("unauthorized", "Sign in to continue");
   if (identity.issuer === OPERATOR_ISSUER) refuse("forbidden", "An operator session has no customer account");
-  if ((await sessionStatus(ctx, identity.subject, sessionId)) === "ended")
-    refuse("unauthorized", SESSION_ENDED);
+  if (!isOpenFor(await findSession(ctx, sessionId), identity.subject)) refuse("unauthorized", SESSION_ENDED);
   const orgCode = identity["org_code"];
   return {
     kindeUserId: identity.subject,

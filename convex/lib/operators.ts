@@ -4,6 +4,7 @@ import { equalInConstantTime } from "../../lib/shared/secrets";
 import type { Doc } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 import { operatorRoleValidator } from "../tables/sessions";
+import { predatesRestore } from "./sessions";
 
 /** Finds the operator behind a key or a session. The builders in functions.ts decide what that operator may call. */
 
@@ -45,9 +46,9 @@ export async function operatorSessionId(ctx: Pick<QueryCtx, "auth">): Promise<st
   return identity?.issuer === OPERATOR_ISSUER ? identity.subject : null;
 }
 
-/** Finds the operator of a session. Returns null after sign-out, or if the session's key has been revoked or replaced. */
+/** Finds the operator of a session. Returns null after a sign-out or a restore, or if its key was revoked or replaced. */
 export async function findSessionOperator(ctx: Reader, sessionId: string): Promise<Operator | null> {
   const id = ctx.db.normalizeId("operatorSessions", sessionId);
   const session = id === null ? null : await ctx.db.get(id);
-  return session === null ? null : await findOperator(ctx, session.keyHash);
+  return session === null || predatesRestore(session) ? null : await findOperator(ctx, session.keyHash);
 }

@@ -1,39 +1,41 @@
-import { type Infer, v } from "convex/values";
+import { v } from "convex/values";
+import { restoredAtMs } from "../../lib/providers/stripe/settings";
 import type { Doc } from "../_generated/dataModel";
-import type { QueryCtx } from "../_generated/server";
+import type { MutationCtx, QueryCtx } from "../_generated/server";
 
 /**
- * Decides whether a Kinde token's session has ended. Convex hides a token's `jti` and `iat`, so a function cannot tell
- * one user's tokens apart. Each browser therefore gets a random session id at sign-in, and sends it with every call.
+ * Decides whether a session is open. Convex hides a Kinde token's `jti` and `iat`, so a function cannot tell one user's
+ * tokens apart. Each browser therefore gets a random session id at sign-in, and sends it with every call.
  */
 
 type Reader = Pick<QueryCtx, "db">;
 
 export const sessionArgs = { sessionId: v.optional(v.string()) };
 
-export const sessionStatusValidator = v.union(v.literal("open"), v.literal("ended"), v.literal("unknown"));
-
-export function findSession(ctx: Reader, sessionId: string): Promise<Doc<"sessions"> | null> {
-  return ctx.db
+export async function findSession(ctx: Reader, sessionId?: string): Promise<Doc<"sessions"> | null> {
+  if (sessionId === undefined) return null;
+  return await ctx.db
     .query("sessions")
     .withIndex("by_session_id", (q) => q.eq("sessionId", sessionId))
     .unique();
 }
 
-export async function hasSignedOut(ctx: Reader, kindeUserId: string): Promise<boolean> {
-  const ended = ctx.db
-    .query("sessions")
-    .withIndex("by_user", (q) => q.eq("kindeUserId", kindeUserId).eq("isEnded", true));
-  return (await ended.first()) !== null;
+export function isOpenFor(session: Doc<"sessions"> | null, kindeUserId: string): boolean {
+  return session?.kindeUserId === kindeUserId && !session.isEnded && !predatesRestore(session);
 }
 
-/** Once a user has signed out, any token without an open session of that user may be a copy, so it counts as ended. */
-export async function sessionStatus(
-  ctx: Reader,
-  kindeUserId: string,
-  sessionId: string | undefined,
-): Promise<Infer<typeof sessionStatusValidator>> {
-  const session = sessionId === undefined ? null : await findSession(ctx, sessionId);
-  if (session?.kindeUserId === kindeUserId && !session.isEnded) return "open";
-  return (await hasSignedOut(ctx, kindeUserId)) ? "ended" : "unknown";
+/** A restore ends every session, because a backup lacks the sign-outs that came after it. */
+export function predatesRestore(session: Doc<"sessions" | "operatorSessions">): boolean {
+  return (session.restoredAtMs ?? session._creationTime) < restoredAtMs(process.env);
+}
+
+/** Returns the fields that keep a new session open if the time of the last restore is ahead of this clock. */
+export function restoreFields(nowMs: number): { restoredAtMs?: number } {
+  const atMs = restoredAtMs(process.env);
+  return atMs > nowMs ? { restoredAtMs: atMs } : {};
+}
+
+export async function deleteSessionsOf(ctx: MutationCtx, kindeUserId: string): Promise<void> {
+  const sessions = ctx.db.query("sessions").withIndex("by_user", (q) => q.eq("kindeUserId", kindeUserId));
+  for (const { _id } of await sessions.collect()) await ctx.db.delete(_id);
 }

@@ -1,5 +1,6 @@
 import { holdfastBackend } from "./holdfast-backend.ts";
 import { START_MS } from "./local-backend.ts";
+import { SERVER_SECRET } from "./signed-in.ts";
 
 export interface Calls {
   query<Answer>(path: string, args: Record<string, unknown>): Promise<Answer>;
@@ -38,7 +39,6 @@ export interface StoredRow {
   readonly _creationTime: number;
 }
 
-export const SERVER_SECRET = "a".repeat(64);
 export const PREVIOUS_SERVER_SECRET = "b".repeat(64);
 export const OPERATOR_KEY_HASH = "0f".repeat(32);
 /** Nothing listens at this URL. Tests that sign in start their own issuer. */
@@ -71,7 +71,7 @@ export interface BackendOptions {
   readonly dataFile?: string;
 }
 
-export { START_MS };
+export { SERVER_SECRET, START_MS };
 
 /** Creates an empty deployment on the local engine. */
 export async function createBackend(options: BackendOptions = {}): Promise<Backend> {

@@ -1,8 +1,8 @@
 import { systemHost } from "../../lib/local-convex/host.ts";
-import { SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts";
 import type { Backend, BackendOptions } from "./backend.ts";
 import { combinedFunctionsDir } from "./functions-folder.ts";
 import { localBackend, START_MS } from "./local-backend.ts";
+import { signedIn } from "./signed-in.ts";
 import { initializedTemplate } from "./templates.ts";
 
 /** Starts the local engine with Holdfast's functions and those in tests/helpers/functions. */
@@ -28,10 +28,7 @@ export async function holdfastBackend(options: BackendOptions): Promise<Backend>
   await backend.engine.settled();
   return {
     ...backend,
-    as({ subject, permissions = [] }) {
-      const identity = { tokenIdentifier: `test|${subject}`, issuer: "test", subject, permissions };
-      return backend.as({ ...SYSTEM_CALLER, admin: false, identity });
-    },
+    as: ({ subject, permissions = [] }) => signedIn(backend, { subject, permissions }),
     setClockMs: (atMs) => backend.clock.setMs(atMs),
     conflictCount: () => backend.engine.counts.conflicts,
   };

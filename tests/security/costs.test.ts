@@ -112,11 +112,11 @@ test(
   "no route shows a cost to a customer's key, a session or a hosted link",
   { timeout: 120_000 },
   async () => {
-    const { secret, token, accountId, mark, ids } = await customerWithCosts();
+    const { secret, cookie, accountId, mark, ids } = await customerWithCosts();
     const link = signPortalToken(SERVER_SECRET, { accountId, expiresAtMs: world.inside.nowMs() + 60_000 });
     const callers = {
       key: { authorization: `Bearer ${secret}` },
-      session: { cookie: `access_token=${token}` },
+      session: { cookie },
       link: { authorization: `Bearer ${link}` },
       service: { authorization: `Bearer ${service.secret}`, "holdfast-customer": mark },
     };
@@ -185,13 +185,14 @@ test(
     for (const fn of publicFunctions.filter(
       ({ callerKind }) => callerKind === "account" || callerKind === "signedIn",
     )) {
-      const { keys, token, accountId, ids } = fn.kind === "query" ? shared : await customerWithCosts();
+      const { keys, token, sessionId, accountId, ids } =
+        fn.kind === "query" ? shared : await customerWithCosts();
       const args = argumentsFor(fn, (name, isOptional) =>
         name === "cursor" ? undefined : (ids[name] ?? VALUES[name] ?? (isOptional ? undefined : "k")),
       );
       const texts = [
         await world.call(fn.kind, fn.path, { ...args, ...keys }),
-        await world.call(fn.kind, fn.path, args, token),
+        await world.call(fn.kind, fn.path, { ...args, sessionId }, token),
         await world.call(fn.kind, fn.path, { ...args, serverSecret: SERVER_SECRET, asAccount: accountId }),
       ].map(({ text }) => text);
       for (const [index, caller] of ["key", "session", "server"].entries())

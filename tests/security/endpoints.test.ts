@@ -166,7 +166,7 @@ async function send(
 }
 
 const withKey = ({ secret }: Customer) => ({ authorization: `Bearer ${secret}` });
-const withSession = ({ token }: Customer) => ({ cookie: `access_token=${token}` });
+const withSession = ({ cookie }: Customer) => ({ cookie });
 const named = (fits: (route: Route) => boolean) =>
   routes.filter(fits).map((route) => [`${route.method} ${route.path}`, route] as const);
 

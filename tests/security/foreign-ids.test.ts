@@ -72,7 +72,7 @@ const takesText = (fn: PublicFunction) => "text" in fn.args.value || "keyStart" 
 
 const callAs = (caller: Customer, fn: PublicFunction, args: object, by: "token" | "key") =>
   by === "token"
-    ? world.call(fn.kind, fn.path, args, caller.token)
+    ? world.call(fn.kind, fn.path, { ...args, sessionId: caller.sessionId }, caller.token)
     : world.call(fn.kind, fn.path, { ...args, ...caller.keys });
 
 function expectNoLeak(owner: Customer, text: string, sent: object): void {

@@ -4,6 +4,7 @@ import { OPERATOR_PERMISSION } from "../../lib/shared/operator-token.ts";
 import { canonicalPath } from "../../lib/local-convex/modules.ts";
 import { signOperatorToken } from "../../lib/server/auth/operator-token.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
+import { openSession } from "../helpers/signed-in.ts";
 import {
   connectMessage,
   querySetMessage,
@@ -33,9 +34,19 @@ beforeAll(async () => {
   world = await openSecurityTestBackend();
   customer = await createCustomer(world);
   serviceKeys = (await createServiceCredentials(world)).keys;
-  operatorToken = await world.issuer.sign({ sub: "kp_operator", permissions: [OPERATOR_PERMISSION] });
+  sessionIds.set(customer.token, customer.sessionId);
+  operatorToken = await signIn("kp_operator", { permissions: [OPERATOR_PERMISSION] });
 });
 afterAll(() => world.close());
+
+/** The session that `refusalOf` sends with a token, as the token's browser would. */
+const sessionIds = new Map<string | undefined, string>();
+
+async function signIn(sub: string, claims: object): Promise<string> {
+  const token = await world.issuer.sign({ sub, ...claims });
+  sessionIds.set(token, await openSession(world.backend, sub));
+  return token;
+}
 
 const VALUES: Readonly<Record<string, string>> = { groupBy: "day", amount: "1", currency: "USD" };
 
@@ -49,7 +60,13 @@ const functionsFor = (...doors: CallerKind[]) =>
   publicFunctions.filter(({ callerKind }) => doors.includes(callerKind)).map((fn) => [fn.path, fn] as const);
 
 async function refusalOf(fn: PublicFunction, more: object, token?: string): Promise<string> {
-  const { body, text } = await world.call(fn.kind, fn.path, { ...argumentsOf(fn), ...more }, token);
+  const session = fn.args.value["sessionId"]?.optional && { sessionId: sessionIds.get(token) };
+  const { body, text } = await world.call(
+    fn.kind,
+    fn.path,
+    { ...argumentsOf(fn), ...session, ...more },
+    token,
+  );
   if (body.status === "success") return `let in: ${text}`;
   return body.errorData?.code ?? body.code ?? text;
 }
@@ -159,16 +176,14 @@ describe("operator functions", () => {
 
   let tokens: string[];
   beforeAll(async () => {
-    tokens = await Promise.all(
-      notQuite.map(([, permissions]) => world.issuer.sign({ sub: "kp_almost", permissions })),
-    );
+    tokens = await Promise.all(notQuite.map(([, permissions]) => signIn("kp_almost", { permissions })));
   });
 
   test("the operator permission is accepted in the token's permissions claim, and in no other claim", async () => {
     const health = publicFunctions.find(({ path }) => path === "health:forOperators")!;
     expect(await refusalOf(health, {}, operatorToken)).toMatch(/^let in/);
     for (const claim of ["permission", "scope", "roles", "x-hasura-permissions", "isOperator"]) {
-      const token = await world.issuer.sign({ sub: "kp_almost", [claim]: [OPERATOR_PERMISSION] });
+      const token = await signIn("kp_almost", { [claim]: [OPERATOR_PERMISSION] });
       expect(await refusalOf(health, {}, token)).toBe("forbidden");
     }
   });
@@ -208,14 +223,14 @@ describe("a session of the sign-in provider", () => {
 });
 
 describe("a session of the operator key", () => {
-  const openSession = async () => {
+  const openKeySession = async () => {
     const sessionId = await world.inside.mutation<string>("operatorSessions:open", OPERATOR_KEYS);
     return await signOperatorToken(SERVER_SECRET, sessionId, Date.now());
   };
   let openToken: string;
   let endedToken: string;
   beforeAll(async () => {
-    [openToken, endedToken] = [await openSession(), await openSession()];
+    [openToken, endedToken] = [await openKeySession(), await openKeySession()];
     await world.call("mutation", "operatorSessions:close", {}, endedToken);
   });
 

@@ -12,6 +12,7 @@ import { dashboardHelpers } from "../helpers/dashboard.ts";
 import { openStripeShop } from "../helpers/stripe-shop.ts";
 import type { Fields } from "../release/upgrade.ts";
 import { listFunctions } from "./function-list.ts";
+import { openSession } from "../helpers/signed-in.ts";
 
 /** The most documents that a write or a cheap read may read. docs/security.md states it. */
 const FREE_DOCUMENTS_MAX = 500;
@@ -113,6 +114,7 @@ async function openLargeCustomer() {
     backend,
     clients: { account, portal },
     session: { ...SYSTEM_CALLER, admin: false, identity },
+    sessionId: await openSession(backend, "kp_acme"),
     ids: {
       linkId,
       jobId,
@@ -216,7 +218,7 @@ test(
   "every query and route of a customer takes a turn, or reads few documents",
   { timeout: 120_000 },
   async () => {
-    const { backend, clients, session, ids } = await openLargeCustomer();
+    const { backend, clients, session, sessionId, ids } = await openLargeCustomer();
 
     const live = new LiveQueries(backend.engine.runtime);
     const subscriber = { invalidated: () => undefined };
@@ -229,7 +231,7 @@ test(
     const cheap = cheapCases(ids);
     expect(withoutTurn.toSorted()).toEqual(cheap.map(([path]) => path));
     for (const [path, args, documentsMax] of cheap) {
-      const count = await countDocumentsRead(() => backend.as(session).query(path, args));
+      const count = await countDocumentsRead(() => backend.as(session).query(path, { ...args, sessionId }));
       expect.soft(count, path).toBeLessThanOrEqual(documentsMax);
     }
 

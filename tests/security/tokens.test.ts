@@ -127,13 +127,19 @@ const FORGERIES: [name: string, forge: Forge][] = [
   ],
 ];
 
+const session = () => ({ sessionId: customer.sessionId });
+
 const forged = async (forge: Forge): Promise<string[]> => [await forge()].flat();
 
 test("a valid token is accepted at every entry point", async () => {
-  const { body } = await world.call("query", "gate:usage", {}, customer.token);
+  const { body } = await world.call("query", "gate:usage", session(), customer.token);
   expect(body.value).toMatchObject({ accountId: customer.accountId });
   const client = await openWireClient(world.url);
-  client.send(connectMessage(), authenticate(customer.token), querySetMessage(0, [{ path: "gate:usage" }]));
+  client.send(
+    connectMessage(),
+    authenticate(customer.token),
+    querySetMessage(0, [{ path: "gate:usage", args: session() }]),
+  );
   await client.next("Transition", (frame) => frame.endVersion.querySet === 1);
   expect(client.values().get(0)).toMatchObject({ accountId: customer.accountId });
   client.socket.terminate();
@@ -148,7 +154,7 @@ describe("an invalid token", () => {
       for (const token of await forged(forge)) {
         for (const kind of ["query", "mutation", "action"] as const) {
           // `signIn:me` refuses an anonymous caller differently, so a 401 shows that the function did not run.
-          const answer = await world.call(kind, "signIn:me", {}, token);
+          const answer = await world.call(kind, "signIn:me", session(), token);
           expect(answer.status).toBe(401);
           expect(answer.text).not.toContain(customer.accountId);
         }
@@ -171,7 +177,11 @@ describe("an invalid token", () => {
     async (_name, forge) => {
       for (const token of await forged(forge)) {
         const client = await openWireClient(world.url);
-        client.send(connectMessage(), authenticate(token), querySetMessage(0, [{ path: "gate:usage" }]));
+        client.send(
+          connectMessage(),
+          authenticate(token),
+          querySetMessage(0, [{ path: "gate:usage", args: session() }]),
+        );
         client.send({ type: "Mutation", requestId: 0, udfPath: "credits:ensure", args: [{}] });
         await client.closed;
         expect(client.received.map(({ type }) => type)).toEqual(["AuthError"]);
@@ -184,7 +194,10 @@ describe("an invalid token", () => {
 describe("without a token", () => {
   test("the WebSocket returns the function's refusal and no data", async () => {
     const client = await openWireClient(world.url);
-    client.send(connectMessage(), querySetMessage(0, [{ path: "gate:usage" }, { path: "signIn:me" }]));
+    client.send(
+      connectMessage(),
+      querySetMessage(0, [{ path: "gate:usage", args: session() }, { path: "signIn:me" }]),
+    );
     const { modifications } = await client.next("Transition");
     expect(modifications.map(({ type }) => type)).toEqual(["QueryFailed", "QueryFailed"]);
     expect(JSON.stringify(modifications)).toContain("unauthorized");
@@ -198,7 +211,7 @@ describe("without a token", () => {
       baseVersion: 1,
       tokenType: "None",
     });
-    client.send(querySetMessage(0, [{ path: "gate:usage" }]));
+    client.send(querySetMessage(0, [{ path: "gate:usage", args: session() }]));
     const { modifications } = await client.next("Transition", (frame) => frame.endVersion.querySet === 1);
     expect(modifications.map(({ type }) => type)).toEqual(["QueryFailed"]);
     client.socket.terminate();

@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 
-import { type Caller, SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts";
 import { type RunningServer, startServer } from "../../lib/local-convex/server.ts";
 import { scope } from "../../lib/server/api/response-schemas.ts";
 import { createApiKey, createServiceKey, hashApiKey } from "../../lib/server/auth/api-keys.ts";
@@ -11,6 +10,7 @@ import { type Backend, BACKEND_ENV, SERVER_SECRET } from "../helpers/backend.ts"
 import { combinedFunctionsDir } from "../helpers/functions-folder.ts";
 import { customerEvent, deliverToInbox } from "../helpers/inbox.ts";
 import { type LocalBackend, localBackend } from "../helpers/local-backend.ts";
+import { openSession, signedIn } from "../helpers/signed-in.ts";
 import { startTestIssuer, type TestIssuer } from "../helpers/test-issuer.ts";
 
 /** Holdfast's functions behind the engine's HTTP server, with an issuer that signs real tokens. */
@@ -73,16 +73,7 @@ export async function openSecurityTestBackend(): Promise<SecurityTestBackend> {
   const url = `http://127.0.0.1:${server.port}`;
   const inside: Backend = {
     ...backend,
-    as({ subject, permissions = [] }) {
-      const identity = {
-        tokenIdentifier: `${issuer.url}|${subject}`,
-        issuer: issuer.url,
-        subject,
-        permissions,
-      };
-      const caller: Caller = { ...SYSTEM_CALLER, admin: false, identity };
-      return backend.as(caller);
-    },
+    as: ({ subject, permissions = [] }) => signedIn(backend, { issuer: issuer.url, subject, permissions }),
     setClockMs: (atMs) => backend.clock.setMs(atMs),
     conflictCount: () => backend.engine.counts.conflicts,
   };
@@ -110,6 +101,9 @@ export async function openSecurityTestBackend(): Promise<SecurityTestBackend> {
 export interface Customer {
   readonly accountId: string;
   readonly token: string;
+  readonly sessionId: string;
+  /** The cookies of the signed-in browser. */
+  readonly cookie: string;
   /** The API key. `keys` has the credentials that the server derives from it. */
   readonly secret: string;
   readonly keys: { readonly serverSecret: string; readonly keyHash: string };
@@ -121,7 +115,7 @@ export interface Customer {
 
 let customerCount = 0;
 
-export async function createCustomer({ inside, issuer }: SecurityTestBackend): Promise<Customer> {
+export async function createCustomer({ backend, inside, issuer }: SecurityTestBackend): Promise<Customer> {
   customerCount += 1;
   const mark = `mark${customerCount.toString().padStart(4, "0")}x`;
   const [kindeUserId, customerId] = [`kp_${mark}`, `customer_${mark}`];
@@ -203,7 +197,12 @@ export async function createCustomer({ inside, issuer }: SecurityTestBackend): P
     reviewId,
     code: link.code,
   };
-  return { accountId, token: await issuer.sign({ sub: kindeUserId }), secret, keys, ids, mark };
+  const [token, sessionId] = [
+    await issuer.sign({ sub: kindeUserId }),
+    await openSession(backend, kindeUserId),
+  ];
+  const cookie = `access_token=${token}; holdfast_session=${sessionId}`;
+  return { accountId, token, sessionId, cookie, secret, keys, ids, mark };
 }
 
 /** Builds an account's cached limit, as if it had just been read from the provider. */

@@ -16,7 +16,6 @@ import {
 import { PAGE_CPU_COST_MS } from "../../lib/server/rate-limit/guarded-paths.ts";
 import { createApiKey } from "../../lib/server/auth/api-keys.ts";
 import { sharedRedirectService } from "../../lib/server/redirect/deps.ts";
-import { SERVER_SECRET } from "../helpers/backend.ts";
 import { customerEvent } from "../helpers/inbox.ts";
 import { makeKey } from "../helpers/test-issuer.ts";
 import { parseHttpResponses, sendRaw } from "../scripts/raw-http.ts";
@@ -189,7 +188,7 @@ describe("a legitimate client is never throttled", () => {
     const { body } = await world.call(
       "mutation",
       "apiKeys:revokeOwn",
-      { apiKeyId: other.ids["apiKeyId"] },
+      { apiKeyId: other.ids["apiKeyId"], sessionId: other.sessionId },
       other.token,
     );
     expect(body.value).toMatchObject({ kind: "revoked" });
@@ -272,11 +271,9 @@ describe("a legitimate client is never throttled", () => {
 
   test("failed keys do not throttle a session at the same address, and expired sessions do not throttle keys", async () => {
     const client = newClient();
-    const read = (token: string) => {
-      const headers = { cookie: `access_token=${token}`, "sec-fetch-site": "same-origin" };
-      return webServer.request(client, "/api/v1/usage/entries", { headers });
-    };
-    expect((await amongGuesses(client, () => read(customer.token))).status).toBe(200);
+    const headers = { cookie: customer.cookie, "sec-fetch-site": "same-origin" };
+    const read = () => webServer.request(client, "/api/v1/usage/entries", { headers });
+    expect((await amongGuesses(client, read)).status).toBe(200);
     const ended = await world.issuer.sign({ sub: "kp_ended", exp: 1 });
     const neighbour = newClient();
     const ask = (from: string) =>
@@ -294,7 +291,7 @@ describe("a legitimate client is never throttled", () => {
     expect((await ask("refresh_token=x", "")).status).toBe(429);
     const asked = world.issuer.requestedPaths.length;
     for (const body of ["{}", '{"force":true}']) {
-      const answer = await ask(`access_token=${customer.token}; refresh_token=x`, body);
+      const answer = await ask(`${customer.cookie}; refresh_token=x`, body);
       expect(await answer.json()).toMatchObject({ accessToken: customer.token });
     }
     // A request without a session causes no call to the provider, and does not count as a failure.
@@ -305,9 +302,6 @@ describe("a legitimate client is never throttled", () => {
   });
 
   test("tokens sent to the session route are looked up only within the client's allowance", async () => {
-    const server = { serverSecret: SERVER_SECRET, sessionId: "left" };
-    await world.inside.mutation("sessions:open", { ...server, kindeUserId: "kp_left" });
-    await world.inside.mutation("sessions:end", server);
     const headers = { cookie: `access_token=${await world.issuer.sign({ sub: "kp_left" })}` };
     const ask = (from: string) => webServer.request(from, "/api/session", { method: "POST", headers });
     const client = newClient();

@@ -2,6 +2,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findHostedPurchase } from "../../lib/lookups";
+import { deleteSessionsOf } from "../../lib/sessions";
 import { rememberTrial } from "./pastTrials";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
@@ -33,6 +34,7 @@ export async function markDeleted(
   await indexCustomer(ctx, account._id);
   await linkStripeCustomer(ctx, account, null, deletedAtMs);
   await deleteUnconfirmedDrift(ctx, account._id);
+  if (account.kindeUserId !== null) await deleteSessionsOf(ctx, account.kindeUserId);
   // Delete the hosted purchase, because its URL can open an invoice with the customer's name and address.
   const purchase = await findHostedPurchase(ctx, account._id);
   if (purchase !== null) await ctx.db.delete(purchase._id);

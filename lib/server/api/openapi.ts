@@ -105,7 +105,7 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
           in: "cookie",
           name: "access_token",
           description:
-            "The browser session, used if there is no Authorization header. Accepted only from this site",
+            "The browser session, with its cookie holdfast_session. Used if there is no Authorization header, and accepted only from this site",
         },
       },
     },

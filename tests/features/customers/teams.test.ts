@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { DEFAULT_ORGANIZATION } from "../../../lib/emulators/kinde/claims.ts";
 import { BILLING_PERMISSION } from "../../../lib/providers/kinde/permissions.ts";
-import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import { openProduct } from "../../helpers/product.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { addCustomer, controlCaller } from "../../lib/emulators/kinde/calls.ts";
 import { deliverToInbox, PRO } from "../../helpers/inbox.ts";
 import { EMULATOR_ENV, openEmulator } from "../../lib/emulators/kinde/emulator-server.ts";
+import { signedIn } from "../../helpers/signed-in.ts";
 
 async function openTenant(env: Record<string, string> = {}) {
   const emulator = await openEmulator();
@@ -18,11 +18,7 @@ async function openTenant(env: Record<string, string> = {}) {
   const kinde = controlCaller(emulator.url);
   const { organization } = (await kinde("/control/organizations", { name: "Acme" })).json;
   const session = (subject: string, orgCode: string = organization.code, permissions: string[] = []) =>
-    product.backend.as({
-      ...SYSTEM_CALLER,
-      admin: false,
-      identity: { tokenIdentifier: subject, issuer: emulator.url, subject, org_code: orgCode, permissions },
-    });
+    signedIn(product.backend, { issuer: emulator.url, subject, org_code: orgCode, permissions });
   const send = async (type: string, data: object) => {
     await deliverToInbox(product.backend, {
       type,

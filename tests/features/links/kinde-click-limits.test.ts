@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { FREE, PRO, STARTER } from "../../helpers/inbox.ts";
 import { openSeller, type SellerOptions } from "../providers/kinde-seller.ts";
 import { recordClicks, visitorOf } from "./clicking.ts";
+import { signedIn } from "../../helpers/signed-in.ts";
 
 const target = "https://example.com/";
 
@@ -180,8 +180,7 @@ test.each([
     const { backend, service } = seller.product();
     await service("PUT /customers/acme", own);
     const subject = (await seller.rows<{ kindeUserId: string }>("accounts"))[0]!.kindeUserId;
-    const identity = { tokenIdentifier: subject, issuer: "https://issuer.test", subject };
-    const session = backend.as({ ...SYSTEM_CALLER, admin: false, identity });
+    const session = signedIn(backend, { subject });
     expect(await session.query("dashboard/planOffers:limits", {})).toEqual(
       expect.objectContaining({ ownLimits, spendingCaps }),
     );

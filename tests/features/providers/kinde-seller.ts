@@ -1,6 +1,5 @@
 import { onTestFinished } from "vitest";
 import { defaultCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
-import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { PERIODIC_WORKERS } from "../../../lib/shared/periodic-workers.ts";
@@ -12,6 +11,7 @@ import { openProduct, PRODUCT_OPERATOR_KEY } from "../../helpers/product.ts";
 import { saveTemplate } from "../../helpers/templates.ts";
 import { controlCaller, machineCaller } from "../../lib/emulators/kinde/calls.ts";
 import { EMULATOR_ENV, openEmulator } from "../../lib/emulators/kinde/emulator-server.ts";
+import { signedIn } from "../../helpers/signed-in.ts";
 
 const OPERATOR = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(PRODUCT_OPERATOR_KEY) };
 
@@ -131,15 +131,13 @@ export async function openSeller(options: SellerOptions = {}) {
     link: () =>
       product.service("PUT /customers/acme", isTeam ? { kindeOrgCode: code } : { kindeUserId: userId }),
     async signIn(): Promise<void> {
-      const subject = userId ?? "kp_member";
-      const identity = {
-        tokenIdentifier: subject,
+      const claims = {
         issuer: emulator.url,
-        subject,
+        subject: userId ?? "kp_member",
         org_code: code,
         permissions: [],
       };
-      await product.backend.as({ ...SYSTEM_CALLER, admin: false, identity }).action("signIn:enter", {});
+      await signedIn(product.backend, claims).action("signIn:enter", {});
     },
     async deliver(type: string, data: object = {}, atMs = emulator.nowMs()): Promise<void> {
       const time = new Date(atMs).toISOString();

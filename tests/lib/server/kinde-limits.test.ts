@@ -13,6 +13,7 @@ import { localBackend, type LocalBackend } from "../../helpers/local-backend.ts"
 import { createVirtualClock } from "./helpers/waiting-clock.ts";
 import { EMULATOR_ENV } from "../emulators/kinde/emulator-server.ts";
 import { useEmulator } from "../providers/kinde/client/emulator-fixture.ts";
+import { signedIn } from "../../helpers/signed-in.ts";
 
 /*
  * End-to-end tests of limits. The API handlers, the Convex functions on the engine and the Kinde emulator communicate
@@ -235,18 +236,11 @@ test("if writing the hold throws after a successful limit read, the response is 
 });
 
 describe("provider requests that a signed-in customer can trigger", () => {
-  const signedIn = (subject: string) =>
-    backend.as({
-      admin: false,
-      identity: { subject, issuer: kinde.emulator.url, tokenIdentifier: subject },
-      ip: null,
-      userAgent: null,
-    });
   const USER = "/api/v1/user";
   const many = Array.from({ length: 40 }, (_, index) => index);
 
   test("manual limit refreshes, sequential or concurrent, are capped per minute", async () => {
-    const { action } = signedIn(kinde.customer.userId);
+    const { action } = signedIn(backend, { subject: kinde.customer.userId });
     for (const _ of many) await action("limits:refreshNow", {});
     await Promise.all(many.map(() => action("limits:refreshNow", {})));
     expect(await reads()).toBe(10);
@@ -256,7 +250,7 @@ describe("provider requests that a signed-in customer can trigger", () => {
   });
 
   test("sign-ins of a user whom the provider does not know are capped too", async () => {
-    const { action } = signedIn("kp_without_customer");
+    const { action } = signedIn(backend, { subject: "kp_without_customer" });
     await Promise.allSettled(many.map(() => action("signIn:enter", {})));
     const before = await kinde.requests("GET", USER);
     for (const _ of many) await action("signIn:enter", {});
@@ -268,12 +262,7 @@ describe("provider requests that a signed-in customer can trigger", () => {
 test("after a plan change the next admission uses the new limit, and a running hold stays", async () => {
   await admit("a", 10_000);
   await kinde.changePlan("customer_pro_plan");
-  const user = backend.as({
-    admin: false,
-    identity: { subject: kinde.customer.userId, issuer: kinde.emulator.url, tokenIdentifier: "t" },
-    ip: null,
-    userAgent: null,
-  });
+  const user = signedIn(backend, { subject: kinde.customer.userId });
   expect(await user.action("limits:refreshNow", {})).toEqual({ kind: "refreshed" });
   expect(await admit("b", 90_000)).toMatchObject({ status: 201, json: { limit: { limitUnits: 100_000 } } });
   await kinde.changePlan("customer_free_plan");

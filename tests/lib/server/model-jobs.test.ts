@@ -31,7 +31,7 @@ async function post(given: {
   const pending: Promise<unknown>[] = [];
   const request = new Request("http://localhost/api/model-jobs", {
     method: "POST",
-    headers: { "content-type": "application/json", cookie: `access_token=${owner.token}`, ...given.headers },
+    headers: { "content-type": "application/json", cookie: owner.cookie, ...given.headers },
     body: JSON.stringify({ prompt: "Tell me a story", maxOutputTokens: 100, ...given.body }),
   });
   const answer = await handleModelJob(
@@ -52,7 +52,7 @@ test("the customer cannot settle a prompt for less, with a session or a key", as
   const first = await response.body?.getReader().read();
   const { jobId } = JSON.parse(new TextDecoder().decode(first?.value));
   const settle = { jobId, outcome: "cancelled", usedUnits: 0 };
-  await world.call("mutation", "gate:settle", settle, owner.token);
+  await world.call("mutation", "gate:settle", { ...settle, sessionId: owner.sessionId }, owner.token);
   await world.call("mutation", "gate:settle", { ...settle, ...owner.keys });
   await expect.poll(() => model.requests).toHaveLength(1);
   model.release();

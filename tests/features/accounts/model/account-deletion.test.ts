@@ -143,6 +143,7 @@ describe("signing in again after deletion", () => {
     await remove();
     const deletedAtMs = backend.nowMs();
     await runDueFunctions(backend);
+    me = backend.as({ subject: "kp_a" });
     expect(await me.query("signIn:me", {})).toMatchObject({ id: accountId, email: null, deletedAtMs });
     expect(await me.action("signIn:enter", {})).toEqual({ accountId });
     for (const call of [

@@ -399,6 +399,8 @@ describe("cancelling", () => {
       const rows = await reminders();
       expect(rows.filter(({ status }) => status === "cancelled")).toHaveLength(230);
       expect(rows.filter(({ status }) => status === "delivered")).toHaveLength(1);
+      await expect(balance()).rejects.toMatchObject({ data: { code: "unauthorized" } });
+      me = backend.as({ subject: "kp_a" });
       await expect(balance()).rejects.toMatchObject({ data: { code: "forbidden" } });
     },
   );

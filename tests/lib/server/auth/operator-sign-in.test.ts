@@ -73,6 +73,7 @@ test(
     expect(cookie).not.toContain(KEY);
     const [first, second] = [await newToken(), await newToken()];
     await signOut(first, { "sec-fetch-site": "cross-site" });
+    expect((await signOut(first, { "sec-fetch-site": "none", "sec-purpose": "prefetch" })).status).toBe(403);
     expect(await isOpen(first)).toBe(true);
     expect((await signOut(first)).headers.get("set-cookie")).toContain("Max-Age=0");
     expect([await isOpen(first), await isOpen(second)]).toEqual([false, true]);
@@ -89,7 +90,7 @@ test("wrong keys are rejected and then rate-limited, without locking out the ope
   expect((await signIn(KEY)).status).toBe(204);
 });
 
-test("a session survives a restart, but not a new operator key", () =>
+test("a session survives a restart, but not a new operator key or a restore", () =>
   withTempFolder(async (folder) => {
     const options = { dataFile: join(folder, "data.sqlite") };
     const first = await open(STANDALONE, options);
@@ -97,15 +98,14 @@ test("a session survives a restart, but not a new operator key", () =>
     await first.closeEngine();
     const stillIn = await first.signOut(token);
     expect([stillIn.status, stillIn.headers.get("set-cookie")]).toEqual([503, null]);
-    for (const [key, expected] of [
-      [KEY, true],
-      ["hf_op_new", false],
+    for (const [env, isStillOpen, signInStatus] of [
+      [{}, true, 204],
+      [{ HOLDFAST_OPERATOR_KEY_HASH: hashApiKey("hf_op_new") }, false, 401],
+      [{ HOLDFAST_RESTORED_AT: "2026-01-01" }, true, 204],
+      [{ HOLDFAST_RESTORED_AT: "2027-01-01" }, false, 204],
     ] as const) {
-      const { closeEngine } = await open(
-        { ...STANDALONE, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(key) },
-        options,
-      );
-      expect(await isOpen(token)).toBe(expected);
+      const { closeEngine, signIn } = await open({ ...STANDALONE, ...env }, options);
+      expect([await isOpen(token), (await signIn(KEY)).status]).toEqual([isStillOpen, signInStatus]);
       await closeEngine();
     }
   }));

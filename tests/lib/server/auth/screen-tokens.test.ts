@@ -64,8 +64,8 @@ test("a valid session is admitted without a request to the provider", async () =
   ]);
 });
 
-test.each(["ended", "unknown"])("valid tokens lead to the sign-in if their session is %s", async (status) => {
-  convex.query.mockResolvedValueOnce(status);
+test("valid tokens lead to the sign-in if their session has ended", async () => {
+  convex.query.mockResolvedValueOnce("ended");
   expect((await requestPage(sessionOf(await issuer.sign(), "x"))).headers.get("location")).toBe(SIGN_IN);
 });
 

@@ -11,10 +11,10 @@ test("mutations that share a connection keep their own caller, transaction and r
   const [first, second] = [await createCustomer(world), await createCustomer(world)];
   const gateway = createConvexGateway({ url: world.url, serverSecret: second.keys.serverSecret });
   const callers = [
-    { kind: "session", accessToken: first.token },
+    { kind: "session", accessToken: first.token, sessionId: first.sessionId },
     { kind: "key", keyHash: second.keys.keyHash },
     { kind: "key", keyHash: "unknown" },
-    { kind: "session", accessToken: second.token },
+    { kind: "session", accessToken: second.token, sessionId: second.sessionId },
   ] as const;
   const admit = (index: number) =>
     gateway.mutation(convexApi.gate.admit, { key: `line\n${index}`, units: 1 }, callers[index % 4]);
