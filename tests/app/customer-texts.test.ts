@@ -168,12 +168,19 @@ test.each([
 });
 
 test.each([
-  ["a paid year", "active", Date.UTC(2027, 11, 15), "Year ends", "2027-12-15"],
-  ["a yearly plan's trial", "trialing", Date.UTC(2027, 0, 15), "Trial ends", "2027-01-15"],
-  ["a monthly plan's trial", "trialing", undefined, "Trial ends", "2027-01-15"],
-  ["a paid month", "active", undefined, undefined, undefined],
-])("the customer page names the end of %s", (_, status, termEndMs, name, day) => {
-  const subscription = { id: "sub_1", status, periodEndMs: Date.UTC(2027, 0, 15), cancelAtMs: null };
+  ["free time", "free_time", Date.UTC(2027, 11, 15), "Free time ends", "2027-01-15"],
+  ["a paid year", "billed", Date.UTC(2027, 11, 15), "Year ends", "2027-12-15"],
+  ["a yearly plan's trial", "trial", Date.UTC(2027, 0, 15), "Trial ends", "2027-01-15"],
+  ["a monthly plan's trial", "trial", undefined, "Trial ends", "2027-01-15"],
+  ["a paid month", "billed", undefined, undefined, undefined],
+] as const)("the customer page names the end of %s", (_, phase, termEndMs, name, day) => {
+  const subscription = {
+    id: "sub_1",
+    status: "",
+    phase,
+    periodEndMs: Date.UTC(2027, 0, 15),
+    cancelAtMs: null,
+  };
   const html = renderToStaticMarkup(createElement(TermEndDetail, { termEndMs, subscription }));
   expect([/<dt.*?>(.*?)</.exec(html)?.[1], /\d{4}-\d\d-\d\d/.exec(html)?.[0]]).toEqual([name, day]);
 });

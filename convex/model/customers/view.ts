@@ -1,4 +1,6 @@
+import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
+import { phaseOf, PHASES } from "../../../lib/providers/stripe/phase";
 import { viewOwner } from "../../../lib/rules/accounts/owner";
 import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
@@ -50,6 +52,7 @@ export const customerValidator = v.object({
     v.object({
       id: v.string(),
       status: v.string(),
+      phase: literals(...PHASES),
       periodEndMs: v.number(),
       cancelAtMs: v.union(v.number(), v.null()),
     }),
@@ -99,7 +102,7 @@ function viewSubscription(account: Doc<"accounts">): Customer["subscription"] {
   const subscription = planSettingSubscriptionOf(account);
   if (subscription === undefined) return undefined;
   const { id, status, periodEndMs, cancelAtMs } = subscription;
-  return { id, status, periodEndMs, cancelAtMs };
+  return { id, status, phase: phaseOf(subscription), periodEndMs, cancelAtMs };
 }
 
 /**

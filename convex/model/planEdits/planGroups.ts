@@ -9,6 +9,7 @@ import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findStripeReadState } from "../../lib/lookups";
+import { isOnFirstTrial } from "../../lib/subscribers";
 import { lastRowBefore, subscriberSubject } from "../catalog/history";
 import { boughtVersionOf } from "../catalog/keptTerms";
 import { customersOf, retainedPlanVersionOf, retainedPlanVersions } from "../catalog/pendingEdits";
@@ -53,9 +54,6 @@ interface Items {
   readonly moved: Subscription["items"];
 }
 
-const isOnTrial = ({ stripeSubscription }: Doc<"accounts">): boolean =>
-  stripeSubscription?.status === "trialing";
-
 /** Reads the groups before a save. */
 export async function readCensus(
   ctx: MutationCtx,
@@ -77,7 +75,7 @@ export async function readCensus(
     const hasJoined = (account.planChangedAtMs ?? 0) > (plan.termsSinceMs ?? 0);
     const kind = JSON.stringify([
       version,
-      isOnTrial(account),
+      isOnFirstTrial(account),
       retainedPlanVersionOf(account, waits, nowMs)?.deferredAtMs,
       hasJoined,
     ]);
@@ -101,7 +99,10 @@ export async function readCensus(
     if (samples.length > 0 && !(await hasReadsLeft(ctx, RESERVE))) break;
     const [before, version] = [await termsOf(ctx, account._id, plan, nowMs), boughtVersionOf(account, plan)];
     const { currency, fee, prices } = before.later;
-    const subscription = { isTrial: isOnTrial(account), move: items && (await moveOf(ctx, items, plan)) };
+    const subscription = {
+      isTrial: isOnFirstTrial(account),
+      move: items && (await moveOf(ctx, items, plan)),
+    };
     const paid =
       version === undefined
         ? undefined

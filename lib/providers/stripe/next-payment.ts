@@ -4,6 +4,7 @@ import { fromScaled, roundAmount, sum, toScaled } from "../../rules/billing/mone
 import { chargeFor } from "../../rules/billing/prices.ts";
 import { feePeriodAt } from "../../rules/pricing/term.ts";
 import { isBelowMinimum } from "./limits.ts";
+import { chargesNothing } from "./phase.ts";
 import type { PricedItem } from "./price-facts.ts";
 import { itemsAt, type Subscription } from "./subscriptions.ts";
 
@@ -83,9 +84,9 @@ const isLicensed = ({ quantity }: PricedItem): boolean => quantity !== null;
 
 /** When the first of these items' periods ends. A stored period that has ended is continued from the anchor. */
 function periodEndOf(subscription: Subscription, items: readonly PricedItem[], nowMs: number): number {
-  const { anchorMs, periodEndMs, status } = subscription;
+  const { anchorMs, periodEndMs } = subscription;
   const ends = items.flatMap(({ months }) => (months > 0 ? feePeriodAt(anchorMs, months, nowMs).endMs : []));
-  const isStored = periodEndMs > nowMs && (status === "trialing" || ends.length < items.length);
+  const isStored = periodEndMs > nowMs && (chargesNothing(subscription) || ends.length < items.length);
   return isStored || ends.length === 0 ? periodEndMs : Math.min(...ends);
 }
 

@@ -3,6 +3,7 @@
 import { type ReactNode, useState } from "react";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { HeldAddOn } from "../../../../convex/model/customers/heldAddOns.ts";
+import { chargesNothing } from "../../../../lib/providers/stripe/phase.ts";
 import { type AddOns, countOf, isBilledAlike } from "../../../../lib/rules/pricing/add-ons.ts";
 import { countedName, nextCountText } from "../../../components/billing/add-on-text.ts";
 import { feeText } from "../../../components/billing/fee-text.ts";
@@ -28,7 +29,7 @@ function useAddOnChoices({ customer, held }: Props, plan: LocalPlan | null | und
     const fits = isBilledAlike(plan, addOn);
     if (held.some(({ key }) => key === addOn.key)) return fits || plan?.key === customer.plan;
     if (subscription === undefined) return fits;
-    return fits && subscription.status !== "trialing" && (addOn.stripePriceIds ?? []).length > 0;
+    return fits && !chargesNothing(subscription) && (addOn.stripePriceIds ?? []).length > 0;
   });
 }
 

@@ -205,16 +205,18 @@ export function PlanDetails({
   );
 }
 
-/** When the trial or the paid year ends. */
+const END_NAMES = { trial: "Trial ends", free_time: "Free time ends", billed: "Year ends" } as const;
+
+/** When the trial, the free time or the paid year ends. */
 export function TermEndDetail({
   termEndMs,
   subscription,
 }: Pick<Customer, "termEndMs" | "subscription">): ReactNode {
-  const isTrial = subscription?.status === "trialing";
-  const endMs = isTrial ? subscription.periodEndMs : termEndMs;
+  const { phase = "billed", periodEndMs } = subscription ?? {};
+  const endMs = phase === "billed" ? termEndMs : periodEndMs;
   if (endMs === undefined) return null;
   return (
-    <CustomerDetailItem name={isTrial ? "Trial ends" : "Year ends"}>
+    <CustomerDetailItem name={END_NAMES[phase]}>
       <LocalTimestamp ms={endMs} />
     </CustomerDetailItem>
   );

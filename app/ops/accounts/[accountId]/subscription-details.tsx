@@ -67,9 +67,10 @@ export function SubscriptionDetails(props: {
   const change = useAction(api.dashboard.customer.changeSubscription);
   if (plan === null) return null;
 
-  const isTrial = subscription.status === "trialing";
+  const isTrial = subscription.phase === "trial";
+  const state = subscription.phase === "free_time" ? subscription.phase : subscription.status;
   const periodEnd =
-    !isTrial && (subscriber?.feeMonths ?? 1) > 1 && customer.termEndMs === undefined
+    subscription.phase === "billed" && (subscriber?.feeMonths ?? 1) > 1 && customer.termEndMs === undefined
       ? "after the period that the fee has paid for"
       : `on ${formatInstant(customer.termEndMs ?? subscription.periodEndMs)}`;
   const undo =
@@ -85,8 +86,7 @@ export function SubscriptionDetails(props: {
   return (
     <>
       <CustomerDetailItem name="Plan" actions={changeButton("Change plan")}>
-        {plan.name}{" "}
-        <span className="text-muted">(Stripe subscription, {subscription.status.replace("_", " ")})</span>
+        {plan.name} <span className="text-muted">(Stripe subscription, {state.replace("_", " ")})</span>
       </CustomerDetailItem>
       <CustomerDetailItem name="Subscription" actions={<MovePrices customer={customer} isTrial={isTrial} />}>
         <PriceLines texts={[...ownPrices, ...includedTexts(plan, unitName)]} />

@@ -1,4 +1,5 @@
 import type { Stripe } from "stripe";
+import { chargesNothing } from "../../../../lib/providers/stripe/phase";
 import { isFreePlan } from "../../../../lib/rules/billing/prices";
 import {
   addOnCountsError,
@@ -52,7 +53,7 @@ export function addOnTargetOf(
     laterAddOns = Object.fromEntries(
       Object.entries(laterAddOns).map(([key, count]) => [key, Math.min(count, countOf(held, key))]),
     );
-  if (subscription?.status === "trialing" && findIncreasedAddOn(held, addOns)) refuseDuringTrial();
+  if (subscription && chargesNothing(subscription) && findIncreasedAddOn(held, addOns)) refuseDuringTrial();
   // A subscriber that stays on its plan may keep an add-on that was added in Stripe, even if it does not fit.
   for (const addOn of buyer.addOns)
     if (countOf(laterAddOns ?? addOns, addOn.key) > (isStaying ? countOf(held, addOn.key) : 0))

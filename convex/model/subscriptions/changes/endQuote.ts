@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { phaseOf } from "../../../../lib/providers/stripe/phase";
 import { multiplyPrice, roundAmount } from "../../../../lib/rules/billing/money";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import { internalMutation, internalQuery, type QueryCtx } from "../../../_generated/server";
@@ -63,19 +64,20 @@ export const quote = internalQuery({
     const account = await requireCustomer(ctx, externalId);
     const state = new GateState(ctx, account, nowMs);
     const shopper = await readPurchaseEligibility(ctx, state, await listPlans(ctx));
-    const isTrial = account.stripeSubscription?.status === "trialing";
-    const proration = isTrial
-      ? "0"
+    const isBilled = phaseOf(account.stripeSubscription) === "billed";
+    // Free time can begin within a paid period, whose rest only the invoices show.
+    const proration = !isBilled
+      ? null
       : estimateChange(state, shopper, { currency, monthlyAmount: "0", addOnsAmount: "0" }, nowMs);
     return {
       subscriptionId,
       plan: (await hasYearOnStatements(ctx, account)) ? shopper.customer.plan : await defaultPlanKey(ctx),
       currency,
-      unbilledUsage: isTrial ? roundAmount("0", currency) : await unbilledUsageOf(state, currency),
+      unbilledUsage: isBilled ? await unbilledUsageOf(state, currency) : roundAmount("0", currency),
       pendingItems: await pendingItemsOf(state, currency),
       unusedFee: lowerUnusedFee(proration && roundAmount(multiplyPrice(proration, -1), currency), paidFee),
       isOverdue: account.overdueSinceMs !== null,
-      runningJobIds: isTrial ? [] : await billableJobIdsOf(ctx, account),
+      runningJobIds: isBilled ? await billableJobIdsOf(ctx, account) : [],
     };
   },
 });

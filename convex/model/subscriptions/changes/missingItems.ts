@@ -1,4 +1,5 @@
 import type { Stripe } from "stripe";
+import { chargesNothing } from "../../../../lib/providers/stripe/phase";
 import type { Item } from "../../../../lib/rules/subscriptions/renewal";
 import { addMeteredItems } from "../../../../lib/providers/stripe/changes";
 import { listActiveMeters } from "../../../../lib/providers/stripe/client";
@@ -49,7 +50,7 @@ export async function addMissingItems(
   // During a trial, add every missing item, even if its price is deferred. Trial usage is free, and a deferred price is
   // in force by the time the trial ends.
   const added = missing.filter(
-    ({ meterId = "" }) => subscription.status === "trialing" || meterIds.includes(meterId),
+    ({ meterId = "" }) => chargesNothing(subscription) || meterIds.includes(meterId),
   );
   if (added.length === 0 || isDryRun) return { current, added };
   await addMeteredItems(stripe, subscription.id, added);

@@ -94,7 +94,7 @@ async function changePrices(
 }
 
 async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[]): Promise<void> {
-  if (buyer.customer.subscription?.status === "trialing") {
+  if (buyer.isOnFirstTrial) {
     const current = await readCurrentSubscription(stripe, buyer);
     checkSubscriptionChangeable(current, false);
     await swapItems(stripe, buildPlanChange(current, current.plan, items));
@@ -104,7 +104,7 @@ async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[]): P
 
 /** Cancels a price move that has not taken effect. Any other scheduled change, such as fewer seats, stays. */
 async function cancelMove(ctx: Ctx, stripe: Stripe, current: CurrentSubscription): Promise<void> {
-  if (current.subscription.status === "trialing")
+  if (current.buyer.isOnFirstTrial)
     refuse(
       "customer_conflict",
       "A price move replaces a trial's prices at once, so none is scheduled. To undo it, give the plan its earlier prices, sync it, and move this customer again",
@@ -207,7 +207,7 @@ async function move(
 
   checkSubscriptionChangeable(current, true);
   checkEndsWithPeriod(current);
-  if (subscription.status === "trialing")
+  if (buyer.isOnFirstTrial)
     refuse(
       "customer_conflict",
       `The subscription ${subscription.id} is on a trial, so it keeps its prices unless you move it alone, with "prices": "current" or on its page`,

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { chargesNothing } from "../../../../lib/providers/stripe/phase";
 import type { Cycle } from "../../../../lib/rules/billing/cycle";
 import { roundAmount, toScaled } from "../../../../lib/rules/billing/money";
 import { invoiceTotal } from "../../../../lib/rules/statements/statement";
@@ -167,7 +168,7 @@ async function usageLinesOf(
   state: GateState,
   { subscription, currency }: PricedSubscription,
 ): Promise<PaymentLine[]> {
-  const isTrial = subscription.status === "trialing" && state.nowMs < subscription.periodEndMs;
+  const isTrial = chargesNothing(subscription) && state.nowMs < subscription.periodEndMs;
   if (isTrial || itemsAt(subscription, state.nowMs).every(({ quantity }) => quantity !== null)) return [];
   const { stripeSubscription, endedSubscription } = state.stored;
   if (stripeSubscription === undefined && (endedSubscription?.atMs ?? 0) < state.cycle.startMs) return [];

@@ -1,3 +1,4 @@
+import { chargesNothing, phaseOf } from "../../../../lib/providers/stripe/phase";
 import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth, periodOf } from "../../../../lib/rules/billing/cycle";
 import { trialCycleEndMs } from "../../../../lib/rules/subscriptions/trial-cycle";
 import { SECOND_MS } from "../../../../lib/shared/durations";
@@ -23,16 +24,16 @@ type Account = Doc<"accounts">;
 export async function restartFor(
   ctx: MutationCtx,
   account: Account,
-  { id, anchorMs, status }: Subscription,
+  subscription: Subscription,
   hasTerm: boolean,
   nowMs: number,
 ): Promise<SubscriptionChange> {
-  const known = account.stripeSubscription;
+  const [{ id, anchorMs }, known] = [subscription, account.stripeSubscription];
   if (anchorMs === known?.anchorMs) return {};
   const isKnown = id === known?.id && known.planKey !== null;
   // Nobody pays for the period that a moved trial_end begins, so it must bring no new included units.
-  if (isKnown && status === "trialing") return {};
-  const endsTrial = isKnown && known.status === "trialing";
+  if (isKnown && chargesNothing(subscription)) return {};
+  const endsTrial = isKnown && chargesNothing(known);
   const open = cycleAt(account, nowMs + SECOND_MS);
   const hasSameMonthlyAnchor = isSameMonthlyAnchor(anchorMs, account.cycleAnchorMs);
   // For a yearly plan, adopt the month of Stripe's billing cycle anchor even if the day already matches. If the
@@ -70,16 +71,21 @@ export async function followTrialEnd(
   subscription: Subscription,
   nowMs: number,
 ): Promise<void> {
-  const { id, status, anchorMs, periodEndMs } = subscription;
-  const isSame = id === known?.id && anchorMs === known.anchorMs && periodEndMs === known.periodEndMs;
-  if (status !== "trialing" || isSame || periodEndMs <= nowMs) return;
+  const { id, createdMs, anchorMs, periodEndMs } = subscription;
+  if (!chargesNothing(subscription) || periodEndMs <= nowMs) return;
   const { account, cycle } = await readAccount(ctx, accountId, nowMs);
-  const isPaidFor = account.stripeSubscription?.paidSeats !== undefined;
-  const endMs = trialCycleEndMs({ anchorMs, trialEndMs: periodEndMs, isPaidFor }, cycle, nowMs);
+  const phase = phaseOf(account.stripeSubscription);
+  const previous = id === known?.id ? known : undefined;
+  if (anchorMs === previous?.anchorMs && periodEndMs === previous.periodEndMs && phase === phaseOf(previous))
+    return;
+  // Free time either follows a cycle that has its own end, or is the subscription's start.
+  const followsCycle = phase === "free_time" && previous?.planKey && phaseOf(previous) !== "trial";
+  const monthEndMs = followsCycle ? cycle.endMs : cycleAt(createdMs, createdMs).endMs;
+  const endMs = trialCycleEndMs(subscription, phase === "trial" ? Infinity : monthEndMs, nowMs);
   if (endMs === cycle.endMs && isSameMonthlyAnchor(anchorMs, account.cycleAnchorMs)) return;
   // Stripe has prorated this cycle's increases over the period that was paid for.
   const paid = periodOf(account, cycle);
-  const period = isPaidFor ? { startMs: paid.startMs, endMs: paid.endMs } : undefined;
+  const period = followsCycle ? { startMs: paid.startMs, endMs: paid.endMs } : undefined;
   await moveAnchorAtCycleStart(ctx, account, anchorMs, cycle, nowMs, { endMs, period });
   await storeAllowance(await readAccount(ctx, accountId, nowMs));
 }
