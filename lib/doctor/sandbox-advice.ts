@@ -47,6 +47,8 @@ export const ADVICE = {
   "downgrade at a coupon's end": "avoid coupons that last a number of months",
   "change to a monthly fee": "avoid changes from a yearly to a monthly plan",
   "unpaid subscription": "avoid marking subscriptions as unpaid, and let Stripe cancel them instead",
+  "uncollectible invoice":
+    "avoid marking invoices as uncollectible after the last retry, and leave them open instead",
 
   "early end of a trial": "avoid endTrial, and selling plans on the hosted page to trials",
   "postponed renewal": "avoid setting trial_end on a subscription that has been paid for",

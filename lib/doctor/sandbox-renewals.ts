@@ -14,7 +14,7 @@ import {
   type TestClock,
 } from "./sandbox-run.ts";
 
-/* Checks unusual renewals: after a coupon's end, from a year to a month, and of an unpaid subscription. */
+/* Checks unusual renewals: after a coupon's end, from a year to a month, and those that are not paid. */
 
 interface Fixture extends SandboxRun {
   readonly clock: TestClock;
@@ -31,6 +31,7 @@ export async function checkUnusualRenewals(run: SandboxRun, meterId: string): Pr
     ["downgrade at a coupon's end", checkEndingCoupon],
     ["change to a monthly fee", checkYearToMonth],
     ["unpaid subscription", checkUnpaid],
+    ["uncollectible invoice", checkUncollectible],
   ]);
 }
 
@@ -116,4 +117,24 @@ async function checkUnpaid(fixture: Fixture): Promise<SandboxFinding> {
     await readStatus(),
   ];
   return checkAssumption(after === "active", `it is ${after} after paying ${paid} (expected active)`);
+}
+
+/** Marks a declined renewal as uncollectible, and then pays it. A debt's rules also rely on its time of creation. */
+async function checkUncollectible(fixture: Fixture): Promise<SandboxFinding> {
+  const { stripe, clock, monthly } = fixture;
+  const { customer, subscription } = await subscribe(fixture, clock, [monthly]);
+  const failing = await stripe.paymentMethods.attach("pm_card_chargeCustomerFail", { customer });
+  await stripe.customers.update(customer, { invoice_settings: { default_payment_method: failing.id } });
+  await clock.advanceTo(afterRenewalMs(subscription));
+  const [renewal] = (await stripe.invoices.list({ customer, status: "open" })).data;
+  if (renewal === undefined || renewal.created < paidUntil({ own: subscription.items.data }))
+    return checkAssumption(false, "no renewal is open, or it was created before its period");
+  const { hosted_invoice_url: url, status_details: details } = await stripe.invoices.markUncollectible(
+    renewal.id,
+  );
+  const card = await stripe.paymentMethods.attach("pm_card_visa", { customer });
+  const { status } = await stripe.invoices.pay(renewal.id, { payment_method: card.id, off_session: true });
+  const found = `${details?.uncollectible?.reason} ${url ? "with" : "without"} a link, and then ${status}`;
+  const expected = "user_forgiven with a link, and then paid";
+  return checkAssumption(found === expected, `it is ${found} (expected ${expected})`);
 }

@@ -18,7 +18,7 @@ export type Quirk = (stripe: StripeEmulator, form: URLSearchParams) => unknown;
 export function addTestClocks(stripe: StripeEmulator, freeze: (ms: number | null) => void): void {
   const { fetch: respond } = stripe;
   let firstCustomer = 0;
-  stripe.unpaidAfterDays = 21;
+  stripe.failedPayments = { days: 21, subscription: "unpaid" };
   const withClocks: typeof respond = async (input, init) => {
     const response = await respond(input, init);
     const { url, method } = new Request(input, init);

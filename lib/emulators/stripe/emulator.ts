@@ -4,7 +4,14 @@ import { Account } from "./account.ts";
 import { StripeApi } from "./api.ts";
 import { completeSession, finishAsyncPayment } from "./checkout.ts";
 import { createCreditNote, type Credit, disputePayment } from "./corrections.ts";
-import { closeInvoice, collectInvoice, draftInvoice, finalizeDraftInvoice, paymentOf } from "./invoices.ts";
+import {
+  closeInvoice,
+  collectInvoice,
+  draftInvoice,
+  finalizeDraftInvoice,
+  paymentOf,
+  markUncollectible,
+} from "./invoices.ts";
 import { addPendingItem, type OneOffLineFields, oneOffLine } from "./lines.ts";
 import { createMeter, unitsOf } from "./meters.ts";
 import type {
@@ -171,8 +178,9 @@ export class StripeEmulator extends StripeApi {
     closeInvoice(this, invoice, "void");
   }
 
+  /** Forgives an invoice, as a Dashboard user can. */
   markUncollectible(invoice: Invoice): void {
-    closeInvoice(this, invoice, "uncollectible");
+    markUncollectible(this, invoice, "user_forgiven");
   }
 
   addCreditNote(invoice: Invoice, credit: Credit): CreditNote {

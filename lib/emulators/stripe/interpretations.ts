@@ -41,6 +41,8 @@ export const DEFAULT_INTERPRETATIONS = {
   addedItemStartsWithPeriod: false,
   /** A trial that is added to a running subscription discards the period's usage so far, instead of invoicing it. */
   addedTrialDropsUsage: false,
+  /** A subscription stays past due when Stripe marks its latest invoice uncollectible, instead of becoming active. */
+  givenUpInvoiceKeepsPastDue: false,
   /** Checkout accepts a fee with a fraction of a minor unit. */
   checkoutAcceptsFractionalFee: true,
   /** A meter has summaries for a customer that does not exist. */

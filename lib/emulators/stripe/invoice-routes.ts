@@ -2,7 +2,7 @@ import { z } from "zod";
 import { createCreditNote } from "./corrections.ts";
 import { viewCustomer } from "./customers.ts";
 import { createdFilter, type Handler, matchesFilter, noParams, route } from "./handler.ts";
-import { closeInvoice, paymentOf, subscriptionOf } from "./invoices.ts";
+import { closeInvoice, paymentOf, subscriptionOf, markUncollectible } from "./invoices.ts";
 import { addPendingItem, oneOffLine } from "./lines.ts";
 import { withCurrentLink } from "./links.ts";
 import { addToDraft } from "./manual-invoices.ts";
@@ -47,6 +47,11 @@ export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
     if (paymentOf(account, invoice)?.payment.payment_intent.status === "processing")
       throw new Refusal(`The invoice ${id} has a payment in progress`);
     closeInvoice(account, invoice, "void");
+    return invoice;
+  }),
+  "POST invoices/:id/mark_uncollectible": route(noParams, (account, _, id) => {
+    const invoice = findOrThrow(account.invoices, "invoice", id);
+    markUncollectible(account, invoice, "user_forgiven");
     return invoice;
   }),
   "GET invoices/:id/lines": route(optionalFieldsSchema(paging), ({ invoices }, params, id) =>

@@ -75,6 +75,7 @@ export interface Subscription extends Pick<
   customer: string;
   automatic_tax: { enabled: boolean };
   billing_mode: { type: "flexible" | "classic" };
+  default_payment_method: Pick<Stripe.PaymentMethod, "id" | "object" | "type"> | null;
   discounts: string[];
   items: { data: Item[] };
   latest_invoice: Invoice | null;
@@ -171,6 +172,7 @@ export interface Invoice extends Pick<
   | "post_payment_credit_notes_amount"
   | "pre_payment_credit_notes_amount"
   | "starting_balance"
+  | "status_details"
   | "status_transitions"
   | "subtotal"
   | "total"
@@ -187,8 +189,13 @@ export interface Invoice extends Pick<
     type: "subscription_details";
     subscription_details: { subscription: Subscription; metadata: Metadata };
   } | null;
-  /** The inputs from which a draft's lines are recomputed, so that they include late meter events. */
-  internal: { parts: readonly DraftPart[] };
+  internal: {
+    /** The inputs from which a draft's lines are recomputed, so that they include late meter events. */
+    parts: readonly DraftPart[];
+    declinedAt?: number;
+    /** The seller's settings for failed payments have been applied. */
+    isGivenUp?: true;
+  };
 }
 
 export type Charge = Pick<

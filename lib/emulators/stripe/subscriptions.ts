@@ -58,6 +58,10 @@ export function createSubscription(
     currency: findOrThrow(account.prices, "price", items[0]?.price).currency,
     customer,
     days_until_due: daysUntilDue,
+    default_payment_method:
+      options.outcome === "processing"
+        ? { id: account.id("pm"), object: "payment_method", type: "sepa_debit" }
+        : null,
     discounts: options.discounts ?? [],
     ended_at: null,
     items: { data: [] },

@@ -1,5 +1,12 @@
 import type { Account } from "./account.ts";
-import { closeInvoice, draftInvoice, finalizeDraftInvoice, paymentOf, subscriptionOf } from "./invoices.ts";
+import {
+  closeInvoice,
+  draftInvoice,
+  finalizeDraftInvoice,
+  paymentOf,
+  subscriptionOf,
+  markUncollectible,
+} from "./invoices.ts";
 import { feeLines, pendingItemsOf } from "./lines.ts";
 import type { Invoice, Subscription } from "./objects.ts";
 import { PAYMENT_WAIT_SECONDS, periodAt, periodEnd, SECONDS_PER_DAY } from "./periods.ts";
@@ -57,12 +64,9 @@ function* tasksOf(account: Account): Generator<Task> {
           () =>
             account.update(subscription, { discounts: subscription.discounts.filter((each) => each !== id) }),
         ];
-    if (status === "past_due") yield* lastRetries(account, subscription);
+    yield* lastRetries(account, subscription);
     if (pending !== null) yield [pending.expires_at, () => discardPendingUpdate(account, subscription)];
-    if (
-      invoice?.status === "open" &&
-      paymentOf(account, invoice)?.payment.payment_intent.status !== "processing"
-    ) {
+    if (invoice?.status === "open" && !isProcessing(account, invoice)) {
       if (status === "incomplete")
         yield [invoice.created + PAYMENT_WAIT_SECONDS, () => closeInvoice(account, invoice, "void")];
       if (status === "active" && invoice.due_date !== null)
@@ -77,14 +81,42 @@ function* tasksOf(account: Account): Generator<Task> {
 }
 
 function* lastRetries(account: Account, subscription: Subscription): Generator<Task> {
-  const { invoices, unpaidAfterDays: days } = account;
-  if (days === null) return;
+  const { invoices, failedPayments: settings } = account;
+  if (settings === null) return;
   for (const invoice of invoices) {
-    const { finalized_at: finalizedAt } = invoice.status_transitions;
-    if (subscriptionOf(invoice) === subscription && invoice.status === "open" && finalizedAt !== null)
-      yield [finalizedAt + days * SECONDS_PER_DAY, () => account.update(subscription, { status: "unpaid" })];
+    if (subscriptionOf(invoice) !== subscription || invoice.status !== "open") continue;
+    const isOffer =
+      subscription.pending_update?.internal.invoice === invoice || subscription.status === "incomplete";
+    if (isOffer || invoice.internal.isGivenUp || isProcessing(account, invoice)) continue;
+    const since = invoice.due_date ?? invoice.status_transitions.finalized_at ?? Infinity;
+    // A bank debit can fail after the last day.
+    const dueAt = Math.max(since + settings.days * SECONDS_PER_DAY, invoice.internal.declinedAt ?? 0);
+    yield [dueAt, () => giveUp(account, subscription, invoice, settings)];
   }
 }
+
+function giveUp(
+  account: Account,
+  subscription: Subscription,
+  invoice: Invoice,
+  settings: NonNullable<Account["failedPayments"]>,
+): void {
+  invoice.internal.isGivenUp = true;
+  const isPastDue = subscription.status === "past_due";
+  if (settings.invoice)
+    markUncollectible(
+      account,
+      invoice,
+      invoice.due_date === null ? "max_payment_attempts" : "payment_not_received",
+    );
+  if (!isPastDue) return;
+  if (settings.subscription === "canceled") endSubscription(account, subscription, false);
+  else if (settings.subscription !== "past_due" || account.readings.givenUpInvoiceKeepsPastDue)
+    account.update(subscription, { status: settings.subscription });
+}
+
+const isProcessing = (account: Account, invoice: Invoice): boolean =>
+  paymentOf(account, invoice)?.payment.payment_intent.status === "processing";
 
 function endDraft(account: Account, invoice: Invoice): void {
   const { status, pause_collection: pause } = subscriptionOf(invoice) ?? {};

@@ -103,6 +103,7 @@ export function listPage(
 const REFERENCES = new Set([
   "charge",
   "customer",
+  "default_payment_method",
   "invoice",
   "latest_charge",
   "latest_invoice",

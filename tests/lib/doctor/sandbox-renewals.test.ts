@@ -2,10 +2,11 @@ import { expect, test } from "vitest";
 import { checkUnusualRenewals } from "../../../lib/doctor/sandbox-renewals.ts";
 import { openSandbox, type Quirk } from "../../helpers/stripe-sandbox.ts";
 
-const [COUPON, MONTHLY, UNPAID] = [
+const [COUPON, MONTHLY, UNPAID, UNCOLLECTIBLE] = [
   "downgrade at a coupon's end",
   "change to a monthly fee",
   "unpaid subscription",
+  "uncollectible invoice",
 ];
 
 test.each<[string, Quirk, Record<string, string>]>([
@@ -32,7 +33,12 @@ test.each<[string, Quirk, Record<string, string>]>([
     },
     { [MONTHLY]: "failed" },
   ],
-  ["leaves subscriptions past due", (stripe) => (stripe.unpaidAfterDays = null), { [UNPAID]: "skipped" }],
+  [
+    "removes the link of a declined invoice",
+    ({ invoices }) => invoices.forEach((each) => each.status === "open" && (each.hosted_invoice_url = null)),
+    { [UNCOLLECTIBLE]: "failed" },
+  ],
+  ["leaves subscriptions past due", (stripe) => (stripe.failedPayments = null), { [UNPAID]: "skipped" }],
   [
     "resumes no unpaid subscription",
     ({ subscriptions: [newest], invoices }) => {
@@ -51,6 +57,7 @@ test.each<[string, Quirk, Record<string, string>]>([
     [COUPON]: "ok",
     [MONTHLY]: "ok",
     [UNPAID]: "ok",
+    [UNCOLLECTIBLE]: "ok",
     ...expected,
   });
 });
