@@ -38,7 +38,7 @@ export async function checkCheckout(run: SandboxRun, meterId: string): Promise<v
   };
   try {
     await runCheck(run, "Checkout for a plan", () =>
-      opens(run, createPlanCheckout(stripe, checkout, { items })),
+      opens(run, createPlanCheckout(stripe, checkout, { items, needsCard: true })),
     );
     await runCheck(run, "Checkout for a pack", () => opens(run, createPackCheckout(stripe, checkout, pack)));
     await runCheck(run, "promotion code", () => appliesCode(run, checkout, pack));

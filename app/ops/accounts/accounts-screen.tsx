@@ -19,9 +19,9 @@ import {
   Charges,
   CustomerName,
   LimitUsageBar,
-  StatusBadge,
   usePlanName,
   usePlans,
+  StatusAndDebt,
 } from "./customer-cells.tsx";
 import { ExportCustomers } from "./export-customers.tsx";
 
@@ -78,7 +78,7 @@ const columnsOf = (
       ),
   },
   { name: "Nearest limit", isWide: true, cell: ({ gauge }) => <LimitUsageBar gauge={gauge} /> },
-  { name: "Status", cell: ({ status }) => <StatusBadge status={status} /> },
+  { name: "Status", cell: (row) => <StatusAndDebt row={row} /> },
   {
     name: "Charges",
     isNumber: true,

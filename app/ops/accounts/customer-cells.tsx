@@ -7,6 +7,7 @@ import type { LocalPlan } from "../../../convex/model/catalog/plans.ts";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { soldFeatureOf } from "../../../lib/rules/billing/features.ts";
 import { formatMoney, formatTotal } from "../../../lib/rules/billing/money.ts";
+import { totalsText } from "../../../lib/rules/billing/totals-text.ts";
 import {
   type CustomerStatus,
   type LimitUsage,
@@ -24,6 +25,7 @@ import {
   unitNameForCount,
 } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/ui/badge.tsx";
+import { formatInstant } from "../../components/ui/format.ts";
 import { MeterBar, usedSegmentStyle } from "../../components/ui/meter-bar.tsx";
 import { useFeatures, useFeatureUnit } from "../../components/billing/use-features.ts";
 import { OwnerLink } from "../owner-link.tsx";
@@ -32,7 +34,8 @@ import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
 /** Components that show a customer, shared by the overview, the customer list and the customer page. */
 
 const STATUS_LOOKS: Readonly<Record<CustomerStatus, readonly [name: string, tone: Tone]>> = {
-  overdue: ["Overdue", "bad"],
+  stopped: ["Stopped for debt", "bad"],
+  overdue: ["Overdue", "warn"],
   paused: ["Paused", "bad"],
   over_limit: ["Over limit", "bad"],
   at_limit: ["At limit", "bad"],
@@ -47,6 +50,24 @@ export function StatusBadge({ status }: { status: CustomerStatus | null }): Reac
   if (status === null) return <span className="text-muted">Not calculated</span>;
   const [name, tone] = STATUS_LOOKS[status];
   return <Badge tone={tone}>{name}</Badge>;
+}
+
+export function StatusAndDebt({ row: { status, overdue } }: { row: CustomerRow }): ReactNode {
+  return (
+    <>
+      <StatusBadge status={status} />
+      {overdue && (
+        <span className="mt-1 block text-xs text-muted">
+          {totalsText(overdue.debt) || "An invoice"} unpaid
+          {overdue.blocksAtMs !== null && (
+            <span className="block">
+              Credit {status === "stopped" ? "stopped" : "stops"} {formatInstant(overdue.blocksAtMs)}
+            </span>
+          )}
+        </span>
+      )}
+    </>
+  );
 }
 
 /** The feature that a new limit, pack, cap or model starts with. */

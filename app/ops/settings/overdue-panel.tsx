@@ -21,7 +21,7 @@ export function OverduePanel() {
     <Panel
       id="overdue"
       title="Overdue invoices"
-      about="After the grace period, an overdue customer can use only its prepaid balance. A Stripe customer that has never paid gets no grace period."
+      about="After the grace period, overage stops, and a plan whose fee is unpaid is withheld. A Stripe customer that has never paid gets no grace period."
     >
       {settings === undefined ? (
         <Loading what="the setting" rows={2} />
@@ -58,7 +58,7 @@ function OverdueForm({
   return (
     <form onSubmit={onSubmit} className="flex flex-col items-start gap-4">
       <CheckboxField
-        label="Block new jobs for overdue customers"
+        label="Stop credit for overdue customers"
         checked={blocks}
         disabled={isReadOnly}
         onChange={(event) => setBlocks(event.target.checked)}
@@ -75,7 +75,7 @@ function OverdueForm({
       )}
       {isDefault && blocks && (
         <p className="text-sm text-muted">
-          This default blocks only Stripe's customers. Save it to block Kinde's too.
+          This default stops only Stripe's customers. Save it to stop Kinde's too.
         </p>
       )}
       <AdminOnly>
@@ -86,7 +86,7 @@ function OverdueForm({
       <ConfirmDialog
         isOpen={isConfirmOpen}
         onClose={() => setIsConfirmOpen(false)}
-        title={next === null ? "Allow jobs for overdue customers?" : "Block jobs for overdue customers?"}
+        title={next === null ? "Keep credit for overdue customers?" : "Stop credit for overdue customers?"}
         confirm="Apply to all accounts"
         cancel="Cancel"
         look="primary"
@@ -97,8 +97,8 @@ function OverdueForm({
       >
         <p>
           {next === null
-            ? "Overdue invoices will no longer block new jobs."
-            : `Customers overdue by ${next} ${next === 1 ? "day" : "days"} or more cannot start jobs until they pay. Running jobs continue.`}
+            ? "Overdue invoices will no longer stop anything."
+            : `Customers overdue by ${next} ${next === 1 ? "day" : "days"} or more keep only what they have paid for. Running jobs continue.`}
         </p>
       </ConfirmDialog>
     </form>

@@ -7,6 +7,7 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { planSettingSubscriptionOf } from "../../lib/subscribers";
+import { readOverdue } from "../gate/overdue";
 import { GateState } from "../gate/state";
 import { AccountReader } from "../pricing/reader";
 import { debtsOf } from "../records/openInvoices";
@@ -54,6 +55,8 @@ export const customerStateValidator = v.object({
   debt: v.union(
     v.object({
       sinceMs: v.number(),
+      isBlocked: v.boolean(),
+      isPlanWithheld: v.boolean(),
       invoices: v.array(v.object({ id: v.string(), amountRemaining: v.string(), currency: v.string() })),
     }),
     v.null(),
@@ -90,11 +93,15 @@ async function grantsOf(ctx: Reader, account: Account, nowMs: number): Promise<C
     .map(({ key, feature, units, expiresAtMs }) => ({ key, feature, units, expiresAtMs }));
 }
 
-async function debtOf(ctx: Reader, account: Account): Promise<CustomerState["debt"]> {
-  if (account.overdueSinceMs === null) return null;
+async function debtOf(ctx: Reader, account: Account, nowMs: number): Promise<CustomerState["debt"]> {
+  const overdue = await readOverdue(ctx, account, nowMs);
+  if (overdue === null) return null;
+  const { sinceMs, isBlocked, isPlanWithheld } = overdue;
   const invoices = await debtsOf(ctx, account);
   return {
-    sinceMs: account.overdueSinceMs,
+    sinceMs,
+    isBlocked,
+    isPlanWithheld,
     invoices: invoices.map(({ id, amountRemaining, currency }) => ({ id, amountRemaining, currency })),
   };
 }
@@ -119,7 +126,7 @@ async function compare(ctx: Reader, stored: Account, nowMs: number): Promise<Com
     nextPlan: viewNextPlan(account),
     collector: collectorOf(account),
     subscription: subscription ? { status: subscription.status, cancelAtMs: subscription.cancelAtMs } : null,
-    debt: await debtOf(ctx, account),
+    debt: await debtOf(ctx, account, nowMs),
     grants: await grantsOf(ctx, stored, nowMs),
   };
   // A restore counts as a change, because an app may have a later state that the restore undid.

@@ -19,6 +19,7 @@ import type { QueryCtx } from "../../_generated/server";
 import { readBoundedPage } from "../../lib/pagination";
 import schema from "../../schema";
 import { accountsWithoutSubscription } from "../customers/withoutSubscription";
+import { overdueValidator, readOverdue } from "../gate/overdue";
 import { accountName } from "../records/displayNames";
 import { findAccountsByIdOrEmail } from "../records/idSearch";
 import { findRollup } from "../records/customerIndex";
@@ -59,6 +60,7 @@ export const customerRowValidator = v.object({
   charges: amountsValidator,
   isUnpriced: v.boolean(),
   usedUnits: v.number(),
+  overdue: v.optional(overdueValidator.pick("debt", "blocksAtMs")),
 });
 export type CustomerRow = Infer<typeof customerRowValidator>;
 
@@ -82,16 +84,20 @@ export const listArgs = {
 
 export function viewRows(ctx: Reader, rows: readonly Rollup[]): Promise<CustomerRow[]> {
   return Promise.all(
-    rows.map(async (row) => viewRow(must(await ctx.db.get(row.accountId), `${row._id} has no account`), row)),
+    rows.map(async (row) =>
+      viewRow(ctx, must(await ctx.db.get(row.accountId), `${row._id} has no account`), row),
+    ),
   );
 }
 
-function viewRow(account: Doc<"accounts">, row: Rollup | null): CustomerRow {
+async function viewRow(ctx: Reader, account: Doc<"accounts">, row: Rollup | null): Promise<CustomerRow> {
   const { _id: id, email, externalId = null, createdAtMs } = account;
   const { planKey = null, gauge = null, usedUnits = 0 } = row ?? {};
   const { charges = {}, counts = {} } = row?.totals ?? {};
   const status = row === null || Object.keys(counts).every((key) => key === "failed") ? null : row.status;
   const figures = { status, gauge, charges, isUnpriced: "unpriced" in counts, usedUnits };
+  // Neither the debt nor the time of the stop depends on the present time.
+  const overdue = await readOverdue(ctx, account, 0);
   const canChangePlan = externalId !== null && !hasExternalProvider(account);
   return {
     id,
@@ -102,6 +108,7 @@ function viewRow(account: Doc<"accounts">, row: Rollup | null): CustomerRow {
     canChangePlan,
     createdAtMs,
     ...figures,
+    overdue: overdue === null ? undefined : { debt: overdue.debt, blocksAtMs: overdue.blocksAtMs },
   };
 }
 
@@ -151,7 +158,7 @@ async function listWithoutSubscription(
   const start = normalizeSearchText(text);
   const rows = accounts.map(async (account) =>
     searchTermsOf(account).some((term) => term.startsWith(start))
-      ? viewRow(account, await findRollup(ctx, account._id))
+      ? await viewRow(ctx, account, await findRollup(ctx, account._id))
       : null,
   );
   const page = await readBoundedPage(rows, { ...size, maximumRowsRead: TERMS_READ_MAX });
@@ -173,7 +180,9 @@ export async function listCustomers(
   const wanted = async (account: Doc<"accounts">): Promise<CustomerRow | null> => {
     const row = await findRollup(ctx, account._id);
     const hasStatus = only === undefined || (row !== null && statuses.includes(row.status));
-    return hasStatus && (plan === undefined || row?.planKey === plan) ? viewRow(account, row) : null;
+    return hasStatus && (plan === undefined || row?.planKey === plan)
+      ? await viewRow(ctx, account, row)
+      : null;
   };
   const matches = matchingAccounts(ctx, text).map(wanted);
   const page = await readBoundedPage(matches, { cursor, numItems, maximumRowsRead: TERMS_READ_MAX });

@@ -10,6 +10,7 @@ import {
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
 import { gatedFeatures } from "../catalog/features";
+import { overdueOf } from "../gate/overdue";
 import { type GateState, grantCountOf } from "../gate/state";
 import { lacksProviderPlan } from "../pricing/missingPlan";
 import { closedStatusOf } from "../records/customerIndex";
@@ -25,7 +26,7 @@ interface CustomerStatusDetails {
   readonly status: CustomerStatus;
   readonly gauge: LimitUsage | null;
   readonly balances: readonly FeatureBalance[];
-  /** The times at which a used or exhausted cap window ends, or a grant expires. */
+  /** The times at which a used or exhausted cap window ends, a grant expires, or a debt stops something. */
   readonly endsMs: readonly number[];
 }
 
@@ -80,7 +81,11 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
   const sellsOnlyItems = gauge === null && !hasNoPlan && (await allowsItems(state));
   const limitStatus = sellsOnlyItems ? "active" : limitStatusOf(gauge);
   const isPaused = (await state.rate()).limitPerMinute === 0;
-  const status = account.overdueSinceMs === null ? (isPaused ? "paused" : limitStatus) : "overdue";
+  const overdue = await overdueOf(state);
+  if (overdue && !overdue.isBlocked) endsMs.push(overdue.blocksAtMs);
+  if (overdue && !overdue.isPlanWithheld) endsMs.push(overdue.withholdsAtMs);
+  const debtStatus = overdue && (overdue.isBlocked ? "stopped" : "overdue");
+  const status = debtStatus ?? (isPaused ? "paused" : limitStatus);
   return { status, gauge, balances, endsMs: endsMs.filter((endMs) => endMs !== null) };
 }
 

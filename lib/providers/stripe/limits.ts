@@ -23,6 +23,10 @@ export function isBelowMinimum(amount: string, currency: string): boolean {
   return toScaled(amount) === 0n || toScaled(amount) < toScaled(PAYMENT_MIN[currency] ?? "0");
 }
 
+/** Whether a paid invoice with this total shows that the customer pays. Stripe marks a smaller one as paid, and collects nothing. */
+export const isPayment = (total: string, currency: string): boolean =>
+  Number(total) > 0 && !isBelowMinimum(total, currency);
+
 export function packError({ key, amount, currency }: Pack): string | null {
   const least = PAYMENT_MIN[currency] ?? "0";
   if (toScaled(amount) >= toScaled(least)) return null;

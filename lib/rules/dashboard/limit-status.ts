@@ -9,6 +9,7 @@ const NEAR_SHARE = 0.8;
 
 /** Most urgent first. */
 const STATUSES = [
+  "stopped",
   "overdue",
   "paused",
   "over_limit",
@@ -24,10 +25,10 @@ export const statusValidator = v.union(...STATUSES.map((status) => v.literal(sta
 
 /** The customer statuses that each filter of the customer list matches. */
 export const STATUS_GROUPS = {
-  all: ["overdue", "paused", "over_limit", "at_limit", "near_limit", "no_plan", "active"],
-  blocked: ["paused", "over_limit", "at_limit"],
+  all: ["stopped", "overdue", "paused", "over_limit", "at_limit", "near_limit", "no_plan", "active"],
+  blocked: ["stopped", "paused", "over_limit", "at_limit"],
   near: ["near_limit"],
-  overdue: ["overdue"],
+  overdue: ["stopped", "overdue"],
   no_plan: ["no_plan"],
   deleted: ["deleted"],
 } as const satisfies Record<string, readonly CustomerStatus[]>;

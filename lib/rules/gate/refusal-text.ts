@@ -3,6 +3,7 @@ import { totalsText } from "../billing/totals-text.ts";
 import { type Display, formatAmount, formatFigure } from "../../shared/unit-text.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
 import { describeCap } from "./cap-text.ts";
+import { describeStanding } from "./overdue.ts";
 import type { CapView, LimitUnknown, Refusal, QuotaNumbers } from "./types.ts";
 
 /** A refusal as shown to a user: what happened, the numbers, and what to do next. */
@@ -101,14 +102,17 @@ export function refusalText(
         detail: `The hold counts toward the limit for ${refusal.cycle} and can no longer be extended.`,
         next: "Continue within the hold, or end the job and start another for the rest.",
       };
-    case "payment_overdue":
+    case "payment_overdue": {
+      const { blockedSinceMs: blocksAtMs, isPlanWithheld = true } = refusal;
+      const standing = { blocksAtMs, isBlocked: true, withholdsAtMs: null, isPlanWithheld };
       return {
         title: "An invoice is overdue",
         detail:
           `${totalsText(refusal.debt ?? {}) || "An invoice"} has been overdue since ${formatTime(refusal.overdueSinceMs)}. ` +
-          `Since ${formatTime(refusal.blockedSinceMs)}, new jobs can use only a prepaid balance. Running jobs continue.`,
-        next: "Pay the invoice on the account's billing page. New jobs can start as soon as the payment is confirmed.",
+          `${describeStanding(standing, formatTime)} Running jobs continue.`,
+        next: "Pay the invoice on the account's billing page. Everything works again as soon as the payment is confirmed.",
       };
+    }
     case "out_of_range":
       return {
         title: `${refusal.field} is out of range`,

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { finalizeDraftInvoice } from "../../../lib/emulators/stripe/invoices.ts";
+import { updateSubscription } from "../../../lib/emulators/stripe/subscriptions.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
-import { openSubscriber } from "./subscriber.ts";
+import { openSubscriber, type Subscriber } from "./subscriber.ts";
 
 /** Opens a subscriber that owes a renewal of $520. */
 async function openDebtor() {
@@ -16,9 +17,14 @@ async function openDebtor() {
 }
 type Act = (shop: Awaited<ReturnType<typeof openDebtor>>) => unknown;
 
+const isOverdue = async ({ acme }: Subscriber) => (await acme.own("GET /entitlements")).overdue !== undefined;
 const subscribeAgain: Act = ({ stripe, subscription, acme }) =>
   stripe.cancel(subscription) && acme.subscribe("pro");
-const addSeat: Act = ({ acme, ok }) => ok(acme.change({ plan: "team", seats: 3 }));
+const addSeat: Act = ({ stripe, subscription }) =>
+  updateSubscription(stripe, subscription, {
+    items: [{ id: subscription.items.data[0]!.id, quantity: 3 }],
+    proration_behavior: "always_invoice",
+  });
 const end: Act = ({ stripe, subscription }) => stripe.cancel(subscription);
 const pay: Act = ({ stripe, debt }) => stripe.pay(debt);
 const settle: Act = ({ operator, acme, ok }) =>
@@ -42,21 +48,20 @@ test.each<[string, Act, Act]>([
   const shop = await openDebtor();
   await act(shop);
   await shop.days(1);
-  expect(await shop.isBlocked()).toBe(true);
+  expect(await isOverdue(shop)).toBe(true);
   await clear(shop);
   await shop.deliver();
-  expect(await shop.isBlocked()).toBe(false);
+  expect(await isOverdue(shop)).toBe(false);
   await shop.checkAgain();
-  expect(await shop.isBlocked()).toBe(false);
+  expect(await isOverdue(shop)).toBe(false);
 });
 
 test("a debit in progress is not a debt until it fails", async () => {
-  const shop = await openDebtor();
-  await subscribeAgain(shop);
-  shop.stripe.startDebit(shop.debt);
-  await shop.deliver();
+  const shop = await openSubscriber();
+  shop.stripe.debiting.add(shop.subscription.customer);
+  await shop.renew();
   expect(await shop.isBlocked()).toBe(false);
-  shop.stripe.decline(shop.debt);
+  shop.stripe.decline(shop.subscription.latest_invoice!);
   await shop.deliver();
   expect(await shop.isBlocked()).toBe(true);
 });
@@ -92,12 +97,12 @@ test("a chargeback of a subscription's payment opens a review, and winning withd
 });
 
 test("a declined first payment is not a debt after its subscription is canceled", async () => {
-  const { acme, ok, days, isBlocked, stripe, priceIds, subscription } = await openSubscriber();
+  const { acme, ok, days, stripe, priceIds, subscription } = await openSubscriber();
   stripe.cancel(subscription);
   stripe.subscribe(subscription.customer, [{ price: (await priceIds("pro"))[0]! }], { outcome: "declined" });
   await ok(acme.cancel());
   await days(0);
-  expect(await isBlocked()).toBe(false);
+  expect((await acme.own("GET /entitlements")).overdue).toBeUndefined();
 });
 
 test("a debt that was settled before its invoice could be read stays settled, and the next one counts", async () => {
@@ -121,7 +126,6 @@ test.for<[string, Act, object]>([
     ({ stripe, subscription }) => stripe.update(subscription, { status: "unpaid" }),
     { plan: "pro" },
   ],
-  ["has ended", end, { plan: "pro" }],
   [
     "is unpaid, although an operator settled the debt,",
     async (shop) => {
@@ -243,8 +247,8 @@ test("a renewal that waits for 3-D Secure is a debt, although Stripe has counted
   const debt = Object.assign(shop.subscription.latest_invoice!, { attempt_count: 0 });
   shop.stripe.cancel(shop.subscription);
   await shop.deliver();
-  expect(await shop.isBlocked()).toBe(true);
+  expect(await isOverdue(shop)).toBe(true);
   shop.stripe.pay(debt);
   await shop.deliver();
-  expect(await shop.isBlocked()).toBe(false);
+  expect(await isOverdue(shop)).toBe(false);
 });

@@ -46,7 +46,6 @@ export async function openSubscriber(
   const { stripe, operator, ok } = shop;
   const acme = await shop.signUp();
   const subscription = stripe.subscriptions.at(-1)!;
-  let jobs = 0;
   return {
     ...shop,
     acme,
@@ -73,8 +72,9 @@ export async function openSubscriber(
         }),
       ),
     checkAgain: () => operator(`POST /accounts/${acme.accountId}/invoices/check`),
+    /** Whether a debt has stopped the customer's overage. */
     isBlocked: async () =>
-      (await acme.own("POST /jobs", { key: `j${jobs++}`, units: 1 })).code === "payment_overdue",
+      (await acme.own("POST /jobs/preview", { units: 10_000_000 })).refusal?.code === "payment_overdue",
     prices: () =>
       subscription.items.data
         .map(({ price }) => price.unit_amount_decimal)

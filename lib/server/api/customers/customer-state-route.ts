@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { convexApi } from "../../backend/convex-functions.ts";
+import { overdueSchema } from "../response-schemas.ts";
 import { jsonResponse } from "../responses.ts";
 import { paymentCollector, customerParams, customerSchema } from "./customer-routes.ts";
 import { type Route, route } from "../route.ts";
@@ -35,7 +36,7 @@ export const customerStateSchema = z.object({
     .describe("Null unless a Stripe subscription sets the plan"),
   debt: z
     .object({
-      sinceMs: z.number(),
+      ...overdueSchema.pick({ sinceMs: true, isBlocked: true, isPlanWithheld: true }).shape,
       invoices: z
         .array(z.object({ id: z.string(), amountRemaining: z.string(), currency: z.string() }))
         .describe("The unpaid Stripe invoices that have been read"),

@@ -24,7 +24,13 @@ const preview = () => tenant.query<{ kind: string; refusal?: object }>("gate:pre
 const invalid = expect.objectContaining({ data: expect.objectContaining({ code: "invalid" }) });
 
 const overdueSinceMs = START_MS - DAYS * DAY_MS;
-const refusal = { code: "payment_overdue", feature: "tokens", overdueSinceMs, blockedSinceMs: START_MS };
+const refusal = {
+  code: "payment_overdue",
+  feature: "tokens",
+  overdueSinceMs,
+  blockedSinceMs: START_MS,
+  isPlanWithheld: true,
+};
 
 describe("an overdue invoice", () => {
   test("blocks no customer outside Stripe until an operator sets a grace period", async () => {
