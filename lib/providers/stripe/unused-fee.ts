@@ -1,10 +1,12 @@
 import type { Stripe } from "stripe";
-import { SECOND_MS } from "../../shared/durations.ts";
+import { SECOND_MS, DAY_MS } from "../../shared/durations.ts";
 import { discountedAmountOf, invoicesOfPeriod } from "./fee-correction.ts";
 import { amountOf, readAll } from "./invoice-reads.ts";
 import { priceIntervalMonths } from "./price-reads.ts";
 import { readInvoiceReturns } from "./payment-reads.ts";
 import { type FetchedCustomer, isLive } from "./subscriptions.ts";
+
+const YEAR_MS_MAX = 366 * DAY_MS;
 
 /**
  * Reads what a subscriber has paid in fees for the time after `fromMs` and has not got back, after discounts. Whatever
@@ -12,12 +14,15 @@ import { type FetchedCustomer, isLive } from "./subscriptions.ts";
  */
 export async function readUnusedFee(
   stripe: Stripe,
-  { id, items, currency }: Stripe.Subscription,
+  { id, items, currency, trial_end: trialEnd }: Stripe.Subscription,
   fromMs: number,
 ): Promise<string> {
   const fees = items.data.filter(({ quantity }) => quantity !== undefined);
   if (fees.length === 0) return amountOf(0, currency);
-  const [from, start] = [fromMs / SECOND_MS, Math.min(...fees.map((fee) => fee.current_period_start))];
+  const from = fromMs / SECOND_MS;
+  // Free time starts a period of its own, within the one that was paid for.
+  const paidFromMs = (trialEnd ?? 0) > from ? fromMs - YEAR_MS_MAX : Infinity;
+  const start = Math.min(Math.floor(paidFromMs / SECOND_MS), ...fees.map((fee) => fee.current_period_start));
   let unusedMinor = 0;
   for await (const { invoice, lines } of invoicesOfPeriod(stripe, id, { current_period_start: start })) {
     const running = lines.filter(

@@ -1,5 +1,6 @@
 import type { Stripe } from "stripe";
-import { cancelAtPeriodEnd, cancelNow } from "../../../../lib/providers/stripe/changes";
+import { cancelAtPeriodEnd, cancelNow, withdrawUnpaidChange } from "../../../../lib/providers/stripe/changes";
+import { chargesNothing } from "../../../../lib/providers/stripe/phase";
 import { editRenewal } from "../renewals/write";
 import type { Buyer } from "../sales/buyer";
 import { type Ctx, refreshBuyer, type SaleRequest } from "../sales/checkout";
@@ -27,12 +28,17 @@ export async function cancelBuyerSubscription(
 }
 
 /** Cancels at the period's end, also if the subscription is set to end at another time. */
-export function cancelRenewal(ctx: Ctx, stripe: Stripe, current: CurrentSubscription): Promise<void> {
-  return editRenewal(
+export async function cancelRenewal(ctx: Ctx, stripe: Stripe, current: CurrentSubscription): Promise<void> {
+  const { subscription } = current;
+  await editRenewal(
     ctx,
     stripe,
     current,
     (renewal) => ({ ...renewal, isCanceled: true }),
-    () => cancelAtPeriodEnd(stripe, current.subscription),
+    async () => {
+      await cancelAtPeriodEnd(stripe, subscription);
+      // A customer that leaves during its trial owes nothing, also not for an earlier attempt to end the trial.
+      if (chargesNothing(subscription)) await withdrawUnpaidChange(stripe, subscription);
+    },
   );
 }
