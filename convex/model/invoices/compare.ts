@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { decideRefundCredit } from "../../../lib/providers/stripe/refund-credit";
 import { formatMoney, roundAmount, sum, multiplyPrice } from "../../../lib/rules/billing/money";
 import {
   compareInvoices,
@@ -13,6 +14,7 @@ import { type InvoiceComparison, fetchedInvoiceLineValidator } from "../../../li
 import { dashboardUrl } from "../../../lib/providers/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { hasStripeSubscription } from "../../lib/subscribers";
 import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
 import { saveDecision, setReviewFinding, withdrawReview } from "../reviews/findings";
 import { type AccountReader, readAccount } from "../pricing/reader";
@@ -50,10 +52,14 @@ export const run = internalMutation({
     const { currency } = found.evidence;
     const before = await findInvoiceCheck(ctx, accountId, cycle);
     const explained = explainedAmount(found, before);
-    const evidence = { ...found.evidence, accepted: [explained, before?.acceptedDifference ?? "0"] };
+    const known = { ...found.evidence, accepted: [explained, before?.acceptedDifference ?? "0"] };
+    const refund = await findUncreditedRefund(reader, found);
+    const step = refund && decideRefundCredit(known, refund, hasStripeSubscription(reader.stored), nowMs);
+    // A credit that waits for its invoice's payment is no difference to review.
+    const awaited = refund && step?.kind === "wait" ? [...known.awaited, refund.amount] : known.awaited;
+    const evidence = { ...known, awaited };
     const invoicing = compareInvoices(evidence, nowMs);
     const { status } = invoicing;
-    const refund = await findUncreditedRefund(reader, found);
     if ((status === "differs" || refund !== null) && pendingItems === undefined) return false;
 
     // If the cycle cannot be compared, no difference will reveal its uncollected invoices, so open a review for each of
@@ -79,8 +85,8 @@ export const run = internalMutation({
     await updateWaivedTotal(ctx, cycle, currency, before?.invoicing.waivedAmount, invoicing.waivedAmount);
     if (before !== null) await ctx.db.patch(before._id, row);
     const subject = before?._id ?? (await ctx.db.insert("invoiceChecks", { accountId, cycle, ...row }));
-    if (refund !== null && (await settleRefund(reader, { ...found, evidence }, refund))) return true;
-    await updateReviews(reader, subject, { ...found, evidence }, invoicing);
+    if (refund && step && step.kind !== "wait") await settleRefund(reader, refund, step);
+    else await updateReviews(reader, subject, { ...found, evidence }, invoicing);
     return true;
   },
 });

@@ -215,7 +215,7 @@ async function creditWarnings(
   return all.flatMap(({ key, amount: signed, currency, createdAtMs }) => {
     const amount = roundAmount(multiplyPrice(signed, -1), currency);
     if (Number(amount) < 0 || createdAtMs < atMs || !isReversal(all, { amount, currency })) return [];
-    const message = `The adjustment ${JSON.stringify(key)} already credits ${formatMoney(amount, currency)} in this cycle. If it was for the refunded usage, that is now credited twice, so reverse the adjustment`;
+    const message = `The adjustment ${JSON.stringify(key)} already credits ${formatMoney(amount, currency)} in this cycle. If it was for the refunded usage, the statement now credits that twice, so reverse the adjustment`;
     return { code: "already_credited", message, amount, currency };
   });
 }

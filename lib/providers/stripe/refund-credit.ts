@@ -9,15 +9,30 @@ import {
 } from "./invoice-comparison.ts";
 import type { Invoice } from "./invoices.ts";
 
+/** Why refunded usage is not credited by itself. Only `unpaid` can pass without a review. */
+export const REFUND_OBSTACLE_TEXTS = {
+  returned:
+    "left to a review, because an adjustment or a refund of the payment may already have returned that money",
+  discounted: "left to a review, because the usage has a discount",
+  uncomparable: "left to a review, because the cycle cannot be compared with its invoices",
+  written_off: "left to a review, because its invoice was not paid in Stripe",
+  unpaid: "credited once its invoice is paid",
+} as const;
+export type RefundObstacle = keyof typeof REFUND_OBSTACLE_TEXTS;
+
 /** `settled`: the invoices do not charge the refunded usage. Without a `draft`, a credit waits for the next invoice. */
-type RefundStep =
+export type RefundStep =
   | { readonly kind: "wait" | "settled" | "review" }
   | { readonly kind: "credit"; readonly draft?: Invoice };
 
 /** Decides what to do about refunded usage on a closed meter. It is credited only if the invoices charge all of it. */
 export function decideRefundCredit(
   evidence: InvoiceComparisonInput,
-  { amount, currency }: { readonly amount: string; readonly currency: string },
+  {
+    amount,
+    currency,
+    obstacle,
+  }: { readonly amount: string; readonly currency: string; readonly obstacle?: RefundObstacle },
   isSubscribed: boolean,
   nowMs: number,
 ): RefundStep {
@@ -35,11 +50,13 @@ export function decideRefundCredit(
     comparison.status === "differs" &&
     currency === evidence.currency &&
     correctionObstacleOf(ifFinal) === undefined &&
-    invoicesOfCycle(evidence).every(({ status }) => status !== "uncollectible") &&
+    (obstacle === undefined || obstacle === "unpaid") &&
     // Stripe rounds each line, so the invoices can charge a little less than the refund is worth.
     (toScaled(unexplainedAmount(ifFinal, comparison)) <= toScaled(amount) ||
       compareInvoices({ ...ifFinal, awaited: [...evidence.awaited, amount] }, nowMs).status === "pending");
-  if (isCreditable && (draft !== undefined || isSubscribed)) return { kind: "credit", draft };
+  if (isCreditable && (draft !== undefined || isSubscribed))
+    // An unpaid invoice can still be voided, and then there is nothing to return.
+    return obstacle === "unpaid" ? { kind: "wait" } : { kind: "credit", draft };
   // A draft's lines can still change.
   if (draft !== undefined) return { kind: "wait" };
   return {

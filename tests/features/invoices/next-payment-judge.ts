@@ -17,6 +17,8 @@ interface Shown {
   readonly unsentCents: number;
 }
 
+const DRAFT_STOPS_MS = [MINUTE_MS, 12 * MINUTE_MS];
+
 const cents = (amount: string | null | undefined) => Math.round(Number(amount ?? NaN) * 100);
 
 const endMsOf = ({ items, cancel_at: cancelAt }: Subscription) =>
@@ -50,9 +52,6 @@ async function judge(shop: StripeShop, shown: Shown): Promise<string> {
   );
   const billedUsage = usageLines.reduce((sum, { amount }) => sum + amount, 0);
   const shownUsage = cents(payment?.lines.find(({ kind }) => kind === "usage")?.amount ?? "0");
-  const shownRefund = (payment?.lines ?? [])
-    .filter(({ description }) => description === "Refunded usage")
-    .reduce((sum, { amount }) => sum + cents(amount), 0);
   // Stripe rounds each tier of usage separately.
   const isNear = (one: number, other: number) => Math.abs(one - other) < Math.max(1, usageLines.length);
   if (payment === null) {
@@ -65,9 +64,7 @@ async function judge(shop: StripeShop, shown: Shown): Promise<string> {
         if (await isUsageDisputed(shop, shown)) return "usage_disputed";
       } else if (missing !== 0) return "item_delayed";
       else if (invoice === undefined || isDiscounted || isNear(cents(payment.amountDue), due)) return "equal";
-    } else if ([0, shown.unsentCents].includes(missing - shownRefund) && (await isUsageDisputed(shop, shown)))
-      // A refund's credit reaches the renewal only in the hour of its draft, which a story's clock can jump over.
-      return "usage_disputed";
+    }
   }
   const billed = lines.map(({ amount, description }) => `${amount} for ${description}`);
   return JSON.stringify({ id: subscription.id, atMs, payment, billed, due, unsentCents: shown.unsentCents });
@@ -105,11 +102,25 @@ export function watchNextPayments(shop: StripeShop, pass: (ms: number) => Promis
   }
 
   return {
-    /** Like `pass`, but stops a minute before each renewal to read the next payment. */
+    /**
+     * Like `pass`, but stops a minute before each renewal to read the next payment. It also stops in the hour of each
+     * draft, as a running server would see it, because a refund's credit reaches the renewal only then.
+     */
     async pass(this: void, ms: number) {
       const untilMs = backend.nowMs() + ms;
       for (;;) {
         const atMs = Math.min(...unseen().map(endMsOf));
+        const stopMs = Math.min(
+          ...shown
+            .flatMap((each) => DRAFT_STOPS_MS.map((ms) => each.atMs + ms))
+            .filter((ms) => ms > backend.nowMs()),
+        );
+        if (stopMs <= Math.min(untilMs, atMs - MINUTE_MS)) {
+          await pass(stopMs - backend.nowMs());
+          await shop.report();
+          await pass(0);
+          continue;
+        }
         // Delivering the events takes two more seconds.
         if (atMs > untilMs + 2 * SECOND_MS) break;
         if (atMs - MINUTE_MS > backend.nowMs()) await pass(atMs - MINUTE_MS - backend.nowMs());

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import type { Invoice } from "../../../lib/emulators/stripe/objects.ts";
+import { MINUTE_MS, DAY_MS } from "../../../lib/shared/durations.ts";
 import { matchingInvoiceFields, openSubscriber } from "../subscriptions/subscriber.ts";
 
 /* Pro is $20 with 1,000 tokens, then $0.01. Stripe has received the $50 of the event "big". */
@@ -44,6 +45,22 @@ const use =
   (s) =>
     s.use(units);
 
+const adjust =
+  (amount: string): Step =>
+  async (s) => {
+    const body = { amount, currency: "USD", reason: "Support" };
+    await s.ok(s.service(`PUT /accounts/${s.acme.accountId}/adjustments/a${amount.length}`, body));
+    await s.deliver();
+  };
+const onLastInvoice =
+  (act: (s: Story, invoice: Invoice) => unknown): Step =>
+  async (s) => {
+    act(s, s.stripe.invoices.at(-1)!);
+    s.stripe.declining.clear();
+    await s.deliver();
+  };
+const decline: Step = (s) => s.decline();
+
 test.for<[string, Step[], renewals: number[], usage: string]>([
   ["in its cycle", [refund, renew, renew], [20, 20], "0.00"],
   ["before less usage", [refund, use(2000), renew, renew], [40, 20], "20.00"],
@@ -51,6 +68,19 @@ test.for<[string, Step[], renewals: number[], usage: string]>([
   ["before usage of the next cycle", [refund, renew, use(4000), renew], [20, 50], "0.00"],
   ["twice", [refund, refund, renew, refund, renew], [20, 20], "0.00"],
   ["before a cancellation", [refund, (s) => s.ok(s.acme.cancel()), renew], [0], "0.00"],
+  ["beside an adjustment that was reversed", [adjust("-50"), refund, adjust("50"), renew], [20], "0.00"],
+  [
+    "while its invoice is declined, and then paid",
+    [decline, renew, refund, onLastInvoice((s, each) => s.stripe.pay(each)), renew],
+    [70, -30],
+    "0.00",
+  ],
+  [
+    "while its invoice is declined, and then voided",
+    [decline, renew, refund, onLastInvoice((s, each) => s.stripe.voidInvoice(each)), renew],
+    [70, 20],
+    "0.00",
+  ],
   ["after its invoice", [renew, refund, renew], [70, -30], "0.00"],
   ["before an outage at the renewal", [refund, (s) => s.renew({ isDown: true }), renew], [70, -30], "0.00"],
   [
@@ -114,3 +144,62 @@ test("a credit that waits for a reader that has died is sent when its lease ends
   await s.pass(10 * MINUTE_MS);
   expect(s.stripe.invoiceItems).toMatchObject([{ amount: -5000 }]);
 });
+
+test("a subscription that is ended now does not charge refunded usage", async () => {
+  const s = await open();
+  await s.refund();
+  const path = "POST /customers/acme/subscription/end";
+  const { quote } = await s.ok(s.service(path, { subscriptionId: s.subscription.id }));
+  expect(quote).toMatchObject({ unbilledUsage: "50.00", pendingItems: "-50.00" });
+  for (const days of [0.1, 31, 5]) await s.pass(days * DAY_MS);
+  expect([s.renewals(), await s.everOpened()]).toEqual([[0], []]);
+  expect(await s.statement()).toMatchObject(matchingInvoiceFields("0.00"));
+});
+
+test.for<[string, Step[], number[]]>([
+  ["an adjustment", [adjust("-50")], [20, 20]],
+  ["an adjustment in the next cycle", [renew, adjust("-50")], [70, -30, 20]],
+  ["a refund of the card", [renew, onLastInvoice((s, { id }) => s.stripe.refund(id, 5000))], [70, 20, 20]],
+])("after %s, a refund says so, and its credit waits in a review", async ([, steps, renewals]) => {
+  const s = await open();
+  for (const step of steps) await step(s);
+  const { warnings } = await s.acme.own("POST /usage/refunds", { eventKey: "big" });
+  expect(warnings[0].message).toContain("may already have returned");
+  await s.renew().then(() => s.renew());
+  expect(s.renewals()).toEqual(renewals);
+  expect(await s.reviews()).toContainEqual(
+    expect.objectContaining({ kind: "late_usage", correction: { amount: "-50.00", currency: "USD" } }),
+  );
+});
+
+const coupon: Step = (s) => s.deliver([s.stripe.applyCoupon(s.subscription, 50)]);
+const upgrade: Step = async (s) => {
+  await s.pass(DAY_MS);
+  await s.ok(s.acme.change({ plan: "max" }));
+  await s.pass(DAY_MS);
+};
+const putOff: Step = async (s) => {
+  s.stripe.setTrialEnd(s.subscription, s.subscription.items.data[0]!.current_period_end + 7 * 86_400);
+  await s.pass(DAY_MS);
+};
+
+test.for<[string, Step[], credit: number]>([
+  ["a coupon", [coupon, refund], 0],
+  ["a later coupon", [refund, coupon], 0],
+  ["an upgrade", [upgrade, refund], -50],
+  ["a later upgrade", [refund, upgrade], -50],
+  ["free time", [putOff, refund], -50],
+  ["later free time", [refund, putOff], -50],
+])(
+  "with %s, the next payment has the credit that the invoice has",
+  { tags: ["slow"] },
+  async ([, steps, credit]) => {
+    const s = await open();
+    for (const step of steps) await step(s);
+    const { lines } = (await s.service("GET /customers/acme/payments")).nextPayment;
+    const shown = lines.find(({ kind }: { kind: string }) => kind === "adjustment")?.amount ?? 0;
+    await s.renew();
+    const invoiced = s.stripe.invoices.at(-1)!.lines.data.find(({ metadata }) => metadata["holdfast_item"]);
+    expect([Number(shown), (invoiced?.amount ?? 0) / 100]).toEqual([credit, credit]);
+  },
+);

@@ -1,5 +1,6 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
+import { REFUND_OBSTACLE_TEXTS } from "../../../../lib/providers/stripe/refund-credit";
 import { formatMoney, roundAmount, multiplyPrice } from "../../../../lib/rules/billing/money";
 import { netLinesByPrice } from "../../../../lib/rules/ledger/unreported";
 import { newDeltaDeadlineMs } from "../../../../lib/providers/stripe/span";
@@ -9,8 +10,8 @@ import type { MutationCtx } from "../../../_generated/server";
 import { unacceptedLineDifferences } from "../../ledger/unreported";
 import { valueOfUnits } from "../../ledger/unitValue";
 import type { AccountReader } from "../../pricing/reader";
-import { findOutbox, findStripeMeter } from "./destination";
-import { creditsRefunds } from "./refundCredits";
+import { findOutbox, findStripeMeter, type StripeMeter } from "./destination";
+import { creditsRefunds, refundObstacleOf } from "./refundCredits";
 
 /* A meter event cannot be taken back, so Stripe still bills usage that was sent before the refund. */
 
@@ -54,10 +55,8 @@ export async function stripeRefundWarnings(
     true,
   );
   const excess = Object.entries(worth ?? {}).filter(([, amount]) => Number(amount) < 0);
-  const remedy =
-    excess.length > 0 && (await creditsRefunds(reader, stripe))
-      ? "credited on the next invoice, or gets a review if that is impossible"
-      : "left to a review";
+  if (excess.length === 0) return [];
+  const remedy = await describeRemedy(reader, stripe);
   return excess.map(([currency, negative]) => {
     const amount = roundAmount(multiplyPrice(negative, -1), currency);
     const money = formatMoney(amount, currency);
@@ -67,4 +66,12 @@ export async function stripeRefundWarnings(
         : `Stripe has already billed ${money} of refunded usage. It is ${remedy}`;
     return { code: "billed_by_stripe", message, amount, currency };
   });
+}
+
+async function describeRemedy(reader: AccountReader, stripe: StripeMeter): Promise<string> {
+  if (!(await creditsRefunds(reader, stripe))) return "left to a review";
+  const obstacle = await refundObstacleOf(reader, stripe);
+  return obstacle
+    ? REFUND_OBSTACLE_TEXTS[obstacle]
+    : "credited on the next invoice, or gets a review if that is impossible";
 }

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { phaseOf } from "../../../../lib/providers/stripe/phase";
-import { multiplyPrice, roundAmount } from "../../../../lib/rules/billing/money";
+import { multiplyPrice, roundAmount, sum } from "../../../../lib/rules/billing/money";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import { internalMutation, internalQuery, type QueryCtx } from "../../../_generated/server";
 import { queryRunningJobs } from "../../../lib/lookups";
@@ -9,6 +9,8 @@ import { defaultPlanKey, listPlans } from "../../catalog/plans";
 import { customerValidator } from "../../customers/view";
 import { hasYearOnStatements } from "../../customers/yearlyTerm";
 import { GateState } from "../../gate/state";
+import { comingCreditsOf, creditRefundsNow } from "../../invoices/refunds";
+import { readAccount } from "../../pricing/reader";
 import { recentItems } from "../../providers/stripe/invoiceItems";
 import { writeAuditLog } from "../../records/auditLog";
 import { listFeaturesSentToStripe } from "../../stripe/eventNames";
@@ -69,12 +71,16 @@ export const quote = internalQuery({
     const proration = !isBilled
       ? null
       : estimateChange(state, shopper, { currency, monthlyAmount: "0", addOnsAmount: "0" }, nowMs);
+    const credits = await comingCreditsOf(state, state.cycle.name, currency);
     return {
       subscriptionId,
       plan: (await hasYearOnStatements(ctx, account)) ? shopper.customer.plan : await defaultPlanKey(ctx),
       currency,
       unbilledUsage: isBilled ? await unbilledUsageOf(state, currency) : roundAmount("0", currency),
-      pendingItems: await pendingItemsOf(state, currency),
+      pendingItems: roundAmount(
+        sum([await pendingItemsOf(state, currency), ...credits.map(({ amount }) => amount)]),
+        currency,
+      ),
       unusedFee: lowerUnusedFee(proration && roundAmount(multiplyPrice(proration, -1), currency), paidFee),
       isOverdue: account.overdueSinceMs !== null,
       runningJobIds: isBilled ? await billableJobIdsOf(ctx, account) : [],
@@ -96,6 +102,14 @@ async function billableJobIdsOf(
       if (billed.some(({ key }) => key === job.feature) && ids.push(job._id) === JOBS_MAX) break;
   return ids;
 }
+
+/** Returns whether it has requested a credit, which must reach Stripe before the final invoice. */
+export const creditRefunds = internalMutation({
+  args: { accountId: v.id("accounts"), currency: v.string() },
+  returns: v.boolean(),
+  handler: async (ctx, { accountId, currency }): Promise<boolean> =>
+    await creditRefundsNow(await readAccount(ctx, accountId, Date.now()), currency),
+});
 
 /** Records the request, unless the final invoice would miss an amount that its quote includes. */
 export const begin = internalMutation({

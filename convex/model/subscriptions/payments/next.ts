@@ -20,10 +20,10 @@ import type { PriceFacts } from "../../../../lib/providers/stripe/price-facts";
 import { itemsAt, type Subscription } from "../../../../lib/providers/stripe/subscriptions";
 import { listPlansAndAddOns } from "../../catalog/plans";
 import type { GateState } from "../../gate/state";
+import { comingCreditsOf } from "../../invoices/refunds";
 import { currentSubscriberPrices, subscriberChanges } from "../../pricing/history";
 import { invoicesWithStatus } from "../../records/openInvoices";
 import { type InvoiceItem, isItemPending, recentItems } from "../../providers/stripe/invoiceItems";
-import { uncreditedRefundOf } from "../../providers/stripe/refundCredits";
 import { stripeMetersOf } from "../../providers/stripe/unsentUsage";
 import { findStripePrice } from "../../stripe/prices";
 import { unbilledUsageOf } from "../changes/quotes";
@@ -98,10 +98,11 @@ async function draftOf(
   if (draft?.finalizesAtMs === undefined) return null;
   const { finalizesAtMs: atMs, currency, total: amount } = draft;
   const line: PaymentLine = { kind: "draft_invoice", description: "Invoice being prepared", amount };
-  const invoice = { atMs, currency, lines: [line], isFinal: subscription === undefined };
+  const cycle = state.cycleAt(draft.createdAtMs - MINUTE_MS);
+  const refunds = draft.isRenewal ? await refundLinesOf(state, cycle, currency) : [];
+  const invoice = { atMs, currency, lines: [line, ...refunds], isFinal: subscription === undefined };
   if (!draft.isRenewal) return { ...invoice, excludes: [] };
   // Stripe adds the ended cycle's late usage when it finalizes the draft, but only to an item that is unchanged.
-  const cycle = state.cycleAt(draft.createdAtMs - MINUTE_MS);
   const meters = await stripeMetersOf(ctx, stored._id, cycle.name);
   const isKnown =
     cycle.endMs <= draft.createdAtMs + MINUTE_MS &&
@@ -111,7 +112,10 @@ async function draftOf(
   if (late === null) return { ...invoice, excludes: meters.length > 0 ? ["late_usage"] : [] };
   // Stripe rounds each line, which can leave a minor unit.
   if (toScaled(late) <= roundingOfLines(draft.lines.length, currency)) return { ...invoice, excludes: [] };
-  const lines: PaymentLine[] = [line, { kind: "usage", description: "Usage recorded since", amount: late }];
+  const lines: PaymentLine[] = [
+    ...invoice.lines,
+    { kind: "usage", description: "Usage recorded since", amount: late },
+  ];
   return { ...invoice, lines, excludes: ["tax", "discounts"] };
 }
 
@@ -143,6 +147,7 @@ async function estimateInvoice(state: GateState, found: PricedSubscription): Pro
     return { kind: "fee" as const, description, quantity, untilMs, amount };
   });
   const usage = await usageLinesOf(state, found);
+  const refunds = await refundLinesOf(state, state.cycle, currency);
   const adjustments = (await recentItems(ctx, stored._id))
     .filter((item) => isAwaited(item) && item.subscriptionId === subscription.id && !item.invoiceId)
     .toReversed()
@@ -157,13 +162,13 @@ async function estimateInvoice(state: GateState, found: PricedSubscription): Pro
   return {
     atMs,
     currency,
-    lines: [...fees, ...usage, ...adjustments],
+    lines: [...fees, ...usage, ...refunds, ...adjustments],
     isFinal: atMs === subscription.cancelAtMs,
     excludes,
   };
 }
 
-/** One line for all usage and its refunds' credits, unless the subscription bills none. Usage is not billed during a trial, or after the plan has ended. */
+/** One line for all usage, unless the subscription bills none. Usage is not billed during a trial, or after the plan has ended. */
 async function usageLinesOf(
   state: GateState,
   { subscription, currency }: PricedSubscription,
@@ -175,17 +180,12 @@ async function usageLinesOf(
   // The open cycle's usage says nothing about an invoice for another period.
   const isOffCycle = (await currentSubscriberPrices(state))?.isOffCycle;
   const amount = isOffCycle ? null : await unbilledUsageOf(state, currency);
-  const lines: PaymentLine[] = [{ kind: "usage", description: "Usage so far", amount }];
-  for (const meter of await stripeMetersOf(state.ctx, state.stored._id, state.cycle.name)) {
-    const refund = await uncreditedRefundOf(state, meter);
-    if (refund?.currency === currency)
-      lines.push({
-        kind: "adjustment",
-        description: "Refunded usage",
-        amount: roundAmount(refund.amount, currency),
-      });
-  }
-  return lines;
+  return [{ kind: "usage", description: "Usage so far", amount }];
+}
+
+async function refundLinesOf(state: GateState, cycle: Cycle, currency: string): Promise<PaymentLine[]> {
+  const credits = await comingCreditsOf(state, cycle.name, currency);
+  return credits.map(({ amount }) => ({ kind: "adjustment", description: "Refunded usage", amount }));
 }
 
 function renewalOf({ subscription, currency, priced }: PricedSubscription, nowMs: number): Renewal | null {
