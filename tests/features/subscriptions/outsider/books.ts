@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { StripeEmulator } from "../../../../lib/emulators/stripe/emulator.ts";
 import type { Invoice, Line, Price, Subscription } from "../../../../lib/emulators/stripe/objects.ts";
+import { periodAt } from "../../../../lib/emulators/stripe/periods.ts";
 
 /*
  * An outsider's books of one customer. They know what the seller wrote, what the customer was shown and what Stripe
@@ -11,7 +12,6 @@ export const DAY = 86_400;
 export const [FREE_UNITS, PACK_UNITS] = [100, 500];
 export const TRIAL_SEATS = 10;
 const SHORTEST_MONTH = 28 * DAY;
-const GRACE = 14 * DAY;
 
 /** In cents. `fee` and `included` are for one seat, or one add-on. */
 export interface Terms {
@@ -32,13 +32,19 @@ interface Period {
   mostOfAddOns: number;
   fewest: number;
   served: number;
-  firstPlan?: string;
+  refunded: number;
+  /** During a trial, the present plan and when each of its seats was added. */
+  trial?: { readonly plan: string; readonly seatTimes: number[] };
 }
 
 const sum = (numbers: number[]) => numbers.reduce((total, each) => total + each, 0);
 const centsOf = (price: Price) => Number(price.unit_amount_decimal);
 const isUsage = (price: Price) => price.recurring.usage_type === "metered";
 const mostOf = (period: Period) => period.allowances * (period.mostOfPlan + period.mostOfAddOns);
+
+export const cents = (amount: string | null | undefined) => Math.round(Number(amount ?? 0) * 100);
+export const monthOf = ({ billing_cycle_anchor: anchor }: Subscription, time: number) =>
+  periodAt(anchor, { interval: "month", interval_count: 1 }, time);
 
 export function expectAtMost(what: string, actual: number, most: number): void {
   assert.ok(actual <= most, `${what}: ${actual} exceeds ${most}`);
@@ -47,12 +53,13 @@ export function expectAtMost(what: string, actual: number, most: number): void {
 export class Books {
   /** Every version of each plan and add-on that the seller wrote, by name and oldest first. */
   readonly written = new Map<string, Terms[]>();
+  readonly forgiven = new Set<Invoice>();
   private readonly shown = new Set<string>();
   private readonly periods: Period[] = [];
   private packUnits = 0;
   /** The units that packs have left, even if they have paid for everything since their purchase. */
   private surePackUnits = 0;
-  private servedInDebt = 0;
+  private readonly uses: { key: string; units: number; period: Period }[] = [];
   private readonly stripe: StripeEmulator;
 
   constructor(stripe: StripeEmulator) {
@@ -81,75 +88,102 @@ export class Books {
     const { subscription } = this;
     const fees = subscription?.items.data.filter(({ price }) => !isUsage(price)) ?? [];
     const isTrialing = subscription?.status === "trialing";
-    const start = fees[0]?.current_period_start ?? this.stripe.now();
+    const month = subscription && !isTrialing ? monthOf(subscription, this.stripe.now()) : undefined;
+    const start = month?.start ?? fees[0]?.current_period_start ?? this.stripe.now();
+    const end = month?.end ?? fees[0]?.current_period_end ?? this.stripe.now();
     const last = this.periods.at(-1);
     const isRenewed = subscription !== undefined && !isTrialing && start !== last?.start;
     if (last === undefined || last.subscription !== subscription || isRenewed) {
-      const paidUntil = isTrialing ? undefined : (fees[0]?.current_period_end ?? start - SHORTEST_MONTH);
+      const paidUntil =
+        isTrialing && subscription.metadata["holdfast_account"]
+          ? undefined
+          : (month?.end ?? start - (isTrialing ? 0 : SHORTEST_MONTH));
       const units = {
         mostOfPlan: subscription ? 0 : FREE_UNITS,
         mostOfAddOns: 0,
         fewest: subscription ? Infinity : 0,
       };
-      this.periods.push({ subscription, start, paidUntil, allowances: 1, ...units, served: 0 });
+      this.periods.push({ subscription, start, paidUntil, allowances: 1, ...units, served: 0, refunded: 0 });
     }
     const period = this.periods.at(-1)!;
-    const end = fees[0]?.current_period_end ?? this.stripe.now();
     const freeMonths = Math.floor((end - (period.paidUntil ?? end)) / SHORTEST_MONTH);
     period.allowances = Math.max(period.allowances, 1 + freeMonths);
 
+    const isSoldTrial = isTrialing && period.paidUntil === undefined;
     const fewest = fees.map(({ price, quantity: seats = 1 }) => {
       const [name, fee] = [this.nameOf(price), centsOf(price)];
       const counted = period.paidUntil === undefined ? Math.min(seats, TRIAL_SEATS) : seats;
-      if (name !== "boost") period.firstPlan ??= name;
-      // The seats of a plan that is chosen during a first trial are added seats, which bring only a share of their units.
-      const sure =
-        period.paidUntil === undefined && isTrialing && name !== "boost" && name !== period.firstPlan
-          ? 1
-          : counted;
+      const sure = isSoldTrial ? this.trialSeatsOf(period, name, counted, end) : counted;
       const unitsFor = (isIn: (terms: Terms) => boolean, quantity: number) =>
-        this.written.get(name)!.flatMap((terms) => (isIn(terms) ? terms.included * quantity : []));
+        this.written
+          .get(name)!
+          .flatMap((terms) => (isIn(terms) ? Math.floor(terms.included * quantity) : []));
       const role = name === "boost" ? "mostOfAddOns" : "mostOfPlan";
       period[role] = Math.max(period[role], ...unitsFor((terms) => terms.fee <= fee, counted));
       return Math.min(...unitsFor((terms) => terms.fee === fee, sure));
     });
-    period.fewest = Math.min(period.fewest, sum(fewest));
+    period.fewest = Math.min(isSoldTrial ? Infinity : period.fewest, sum(fewest));
   }
 
-  /** Judges the answer to a request for units. */
-  noteUse(units: number, isServed: boolean): void {
-    const { stripe, subscription } = this;
+  /** A seat that is added during a trial brings the share of its units for the rest of the trial. */
+  private trialSeatsOf(period: Period, plan: string, seats: number, end: number): number {
+    const now = this.stripe.now();
+    if (period.trial?.plan !== plan)
+      period.trial = { plan, seatTimes: Array(period.trial ? 1 : seats).fill(period.start) };
+    const { seatTimes } = period.trial;
+    while (seatTimes.length < seats) seatTimes.push(now);
+    return sum(seatTimes.slice(0, seats).map((time) => (end - time) / (end - period.start)));
+  }
+
+  /** The units that the customer is sure to have left of its plan. */
+  get room(): number {
+    const { fewest, served } = this.periods.at(-1)!;
+    return fewest - served;
+  }
+
+  /** Returns the key of the largest use among the last few, and forgets that use. */
+  takeRefund(): string | undefined {
+    const [use] = this.uses.slice(-6).toSorted((a, b) => b.units - a.units);
+    if (use === undefined) return undefined;
+    this.uses.splice(this.uses.indexOf(use), 1);
+    use.period.refunded += use.units;
+    return use.key;
+  }
+
+  /** Judges the answer to a request for units. `room` is what the plan must still serve. */
+  noteUse(key: string, units: number, isServed: boolean, room: number): void {
     const period = this.periods.at(-1)!;
-    const hasPaid = stripe.invoices.some(({ status, total }) => status === "paid" && total > 0);
-    const debts = stripe.invoices.filter(
-      (each) => each.status === "open" && each !== subscription?.pending_update?.internal.invoice,
-    );
-    const stopsAt = Math.min(
-      ...debts.map((each) => each.status_transitions.finalized_at! + (hasPaid ? GRACE : 0)),
-    );
-    const isStopped = stripe.now() >= stopsAt;
     if (!isServed) {
-      const isPaidUp = subscription?.status === "active" && subscription.latest_invoice?.status === "paid";
-      const room = isStopped ? 0 : isPaidUp ? Infinity : period.fewest - period.served;
       expectAtMost(`paid units left at a refusal of ${units}`, Math.max(room, this.surePackUnits), units - 1);
       return;
     }
     period.served += units;
+    this.uses.push({ key, units, period });
     this.surePackUnits = Math.max(0, this.surePackUnits - units);
-    if (isStopped) this.servedInDebt += units;
-    expectAtMost("units served to a debtor, against its packs", this.servedInDebt, this.packUnits);
-    if (!hasPaid)
-      expectAtMost("units served before any payment", period.served, mostOf(period) + this.packUnits);
+    const isTrusted = this.stripe.invoices.some(
+      (each) =>
+        each.total > 0 &&
+        (each.status === "paid" ||
+          (each.status !== "draft" && !each.internal.declinedAt) ||
+          this.forgiven.has(each)),
+    );
+    if (!isTrusted && this.stripe.debiting.size === 0)
+      expectAtMost(
+        "units served before any payment",
+        period.served - period.refunded,
+        mostOf(period) + this.packUnits,
+      );
   }
 
   /** The cents of fees on these invoices. */
   feesOn(invoices: readonly Invoice[]): number {
-    return sum(this.linesOn(invoices).map(({ price, amount }) => (isUsage(price) ? 0 : amount)));
+    return sum(this.linesOn(invoices).map(({ price, amount }) => (!price || isUsage(price) ? 0 : amount)));
   }
 
   /** Judges the invoices, once they have all usage. */
   close(): void {
-    const lines = this.linesOn(this.stripe.invoices.filter(({ status }) => status !== "void"));
+    const billed = this.stripe.invoices.filter((each) => each.status !== "void" || this.forgiven.has(each));
+    const lines = this.linesOn(billed).filter(({ price }) => price);
     const charged = lines.flatMap(({ price, amount }) =>
       amount > 0 ? `${this.nameOf(price)} ${isUsage(price) ? "price" : "fee"} ${centsOf(price)}` : [],
     );
@@ -167,8 +201,23 @@ export class Books {
         invoiced,
         Math.max(0, period.served - period.fewest),
       );
-      return Math.max(0, period.served - invoiced - mostOf(period));
+      // Stripe bills no usage of a subscription that it has canceled or paused for a debt.
+      if (this.stripe.failedPayments && period.subscription?.status.match(/canceled|paused/)) return 0;
+      return Math.max(0, period.served - period.refunded - invoiced - mostOf(period));
     });
+    const kept = this.linesOn(this.stripe.invoices.filter(({ status }) => status !== "void"));
+    const credited = -sum(kept.map(({ metadata, amount }) => (metadata["holdfast_cycle"] ? amount : 0)));
+    const priceMax = Math.max(...[...this.written.values()].flat().map(({ price }) => price));
+    expectAtMost(
+      "credits, against the refunds",
+      credited,
+      Math.ceil(sum(this.periods.map(({ refunded }) => refunded)) * priceMax),
+    );
+    expectAtMost(
+      "credits, against the usage charged",
+      credited,
+      sum(kept.map(({ price, amount }) => (price && isUsage(price) ? amount : 0))),
+    );
     expectAtMost(
       `units neither given nor invoiced (${unexplained.join(", ")}), against the packs`,
       sum(unexplained),

@@ -24,7 +24,7 @@ async function shortestFailureOf(history: readonly Step[]): Promise<string | nul
 }
 
 test.for([...SEEDS])(
-  "seed %i: units are given or invoiced once, prices are shown, and debts are bounded",
+  "seed %i: units are given or invoiced once, payments are foretold, and only credit stops",
   { tags: ["slow"], timeout: 180_000 },
   async (seed) => expect(await shortestFailureOf(await historyOf(seed))).toBeNull(),
 );
