@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { type Gateway, GREETING_MESSAGES, jsonScript, openGateway, streamScript } from "./harness.ts";
 
@@ -107,4 +108,52 @@ test("a revoked key does not get the kept answer", async () => {
   const { apiKeys } = await gateway.service("GET /customers/acme/keys");
   await gateway.service(`DELETE /customers/acme/keys/${apiKeys[0].id}`);
   expect((await gateway.post("/chat/completions", REQUEST)).status).toBe(401);
+});
+
+test(
+  "abandoned streams wait within 32 MB together, and the dropped ones are still billed exactly",
+  { tags: ["slow"] },
+  async () => {
+    const gateway = await openGateway({ limit: 1_000_000 });
+    const { post, upstream, billed, acme } = gateway;
+    const bodies = ["a", "b", "c"].map((user) => ({ ...REQUEST, stream: true, user }));
+    for (const [index, body] of bodies.entries())
+      await timeOut(gateway, body, () => upstream.requests.length === index + 1);
+    for (const { response } of upstream.requests) {
+      response.writeHead(200, { "content-type": "text/event-stream" });
+      for (let piece = 0; piece < 120; piece++) response.write(`: ${"x".repeat(100_000)}\n\n`);
+      const event = { choices: [{ delta: { content: "First" }, finish_reason: "stop" }], usage };
+      response.end(`data: ${JSON.stringify(event)}\n\ndata: [DONE]\n\n`);
+    }
+    await billed();
+    expect((await acme("GET /usage")).usedUnits).toBe(3 * 42);
+    const answers = [];
+    for (const body of bodies)
+      answers.push(/First|Second/.exec(await (await post("/chat/completions", body)).text())![0]);
+    expect(answers.toSorted()).toEqual(["First", "First", "Second"]);
+  },
+);
+
+test("a resent call whose client does not read stops the reading of its stream", async () => {
+  const gateway = await openGateway();
+  const body = { ...REQUEST, stream: true };
+  await timeOut(gateway, body);
+  const { response } = gateway.upstream.requests[0]!;
+  response.writeHead(200, { "content-type": "text/event-stream" }).flushHeaders();
+  const resent = await gateway.post("/chat/completions", body);
+  // The sockets between the model server and the client hold far less than this.
+  const piecesMax = 500;
+  let pieces = 0;
+  for (let isRead = true; isRead && pieces < piecesMax; pieces++) {
+    const written = new Promise((resolve) =>
+      response.write(`: ${"x".repeat(100_000)}\n\n`, () => resolve(true)),
+    );
+    isRead = (await Promise.race([written, sleep(200, false)])) === true;
+  }
+  expect(pieces).toBeLessThan(piecesMax);
+  await resent.body!.cancel();
+  response.end(
+    `data: ${JSON.stringify({ choices: [{ delta: {}, finish_reason: "stop" }], usage })}\n\ndata: [DONE]\n\n`,
+  );
+  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 42, estimated: false });
 });
