@@ -98,6 +98,7 @@ export class ResponseReader {
     this.isFinished = true;
     if (!isObject(body)) this.hasFailed = true;
     if (error || status === "failed" || type === "error" || object === "error") this.#fail();
+    this.hasOutput ||= this.#api === "embeddings" && !this.hasFailed;
   }
 
   /** `data` is the text of the event's data lines. An event named `error` is a failure whatever its data. */

@@ -73,7 +73,8 @@ export function billableUsage(sent: ReportedUsage, observed: ObservedCall): Bill
   const isConsistent = isFinal && output > 0 && total === input + output;
   // Providers report a missing count as 0, so a 0 is trusted only if the rest of the call confirms it.
   const hasOutput = isConsistent || (isCount(reported.outputTokens) && output >= observed.leastOutputTokens);
-  const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && observed.isComplete;
+  const isEmpty = observed.isComplete && !reported.hasOutput;
+  const isFree = reported.inputTokens === 0 && hasOutput && output + total === 0 && isEmpty;
   const isItemized =
     isConsistent &&
     reported.cacheReadTokens !== undefined &&

@@ -78,6 +78,7 @@ const encoded =
     response
       .writeHead(200, { "content-type": "application/json", "content-encoding": encoding })
       .end(encode(JSON.stringify(CHAT)));
+const ZEROS = { prompt_tokens: 0, total_tokens: 0 };
 const VECTORS = { data: [{ embedding: [0.5] }], usage: { prompt_tokens: 3, total_tokens: 3 } };
 const COMPACTED = {
   input_tokens: 10,
@@ -133,6 +134,7 @@ test.each<[CallName, string, UpstreamScript, received: unknown, units: number, e
   ],
   ["embeddings", "input only", jsonScript(VECTORS), VECTORS, 3],
   ["embeddings", "token ids and no usage", jsonScript({ data: [] }), { data: [] }, 3, true],
+  ["embeddings", "a usage of zeros", jsonScript({ ...VECTORS, usage: ZEROS }), { usage: ZEROS }, 3, true],
   ["messages", "cache counts on top of the input", jsonScript({ usage: CACHED }), { usage: CACHED }, 75],
   ["messages", "compaction", jsonScript({ usage: COMPACTED }), { usage: COMPACTED }, 965],
   [

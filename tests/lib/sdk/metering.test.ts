@@ -46,6 +46,7 @@ test.each([
   ["a total below its parts", [20, 40, 20], {}, {}, [20, 40, false]],
   ["zeros with output", [0, 0, 0], {}, {}, [8, 30, true]],
   ["zeros without output", [0, 0, 0], {}, NO_OUTPUT, [0, 0, false]],
+  ["zeros with output that cannot be counted", [0, 0, 0], { hasOutput: true }, NO_OUTPUT, [8, 0, true]],
   ["zeros after a failure", [0, 0, 0], {}, { ...NO_OUTPUT, isComplete: false }, [8, 0, true]],
   ["no input count", [0, 40, 40], {}, {}, [8, 40, true]],
   ["no output count", [20, 0, 20], {}, {}, [20, 30, true]],
