@@ -86,7 +86,8 @@ function requestVerdict(
   const prefetch = findPrefetchHeader(headers);
   if (prefetch !== null) return { class: "prefetch", rule: prefetch };
   if (agent === null) return { class: "bot", rule: "no agent" };
-  const known = findBot(agent);
+  // isbot takes any long agent without a space for a bot, and that of Facebook's apps often has none.
+  const known = findBot(agent.startsWith("[FBAN/") ? agent.replace(";", "; ") : agent);
   if (known !== null) return { class: "bot", rule: `isbot: ${cut(known, RULE_QUOTE_CHARS_MAX)}` };
   return { class: "billable", rule: "no rule against it" };
 }

@@ -13,11 +13,14 @@ import { countryHeaderOf } from "../../../../lib/server/redirect/country-header.
 
 const CHROME =
   "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36";
+const facebookApp = (carrier: string) =>
+  `[FBAN/FB4A;FBAV/494.0.0.55.73;FBLC/en_GB;FBCR/${carrier};FBMF/samsung;FBPN/com.facebook.katana;FBDV/SM-A105F;]`;
 const BROWSERS = [
   CHROME,
   "Mozilla/5.0 (iPhone; CPU iPhone OS 17_5 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/17.5 Mobile/15E148 Safari/604.1",
   "Mozilla/5.0 (X11; Linux x86_64; rv:132.0) Gecko/20100101 Firefox/132.0",
   "Mozilla/5.0 (Linux; Android 14; Pixel 8) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Mobile Safari/537.36",
+  ...["Vodafone", "Verizon Wireless", ""].map(facebookApp),
 ];
 
 const classify = (headers: Record<string, string>, method = "GET") =>
@@ -46,6 +49,7 @@ describe("classifying a request", () => {
     ["Mozilla/5.0 (compatible; bingbot/2.0; +http://www.bing.com/bingbot.htm)", "bot"],
     ["curl/8.5.0", "curl/8.5.0"],
     ["node", "node"],
+    [facebookApp("crawler"), "crawl"],
   ])(
     "a link preview, a crawler or a tool is a bot, and the rule quotes its user agent: %s",
     (agent, quoted) => {
