@@ -87,6 +87,7 @@ export function findClickRunProblems(
   { sent, redirected, lost, verdict }: Result,
   recorded: Recorded,
   causes: readonly string[],
+  hasBacklog: boolean,
 ): string[] {
   const { rows, billable, overCap, rules, numbers } = recorded;
   const problems = [];
@@ -95,10 +96,10 @@ export function findClickRunProblems(
   // A click that got no redirect may still be in the ledger, because the response may have been lost after the click
   // was recorded.
   if (redirected !== sent) problems.push(`${sent - redirected} clicks were not redirected`);
-  if (lost > 0)
-    problems.push(
-      `${lost} redirected clicks are not in the ledger. From another machine or outside a container, first add your address to HOLDFAST_CLICK_EXEMPT_ADDRESSES`,
-    );
+  const advice = hasBacklog
+    ? "Clicks still wait in the server's spool. Check /api/health and the server's log, or raise --drain-timeout"
+    : "From another machine or outside a container, first add your address to HOLDFAST_CLICK_EXEMPT_ADDRESSES";
+  if (lost > 0) problems.push(`${lost} redirected clicks are not in the ledger. ${advice}`);
   if (twice > 0) problems.push(`${twice} clicks are in the ledger twice`);
   if (uncounted > 0) problems.push(`${uncounted} clicks are not billable (${[...rules].join(", ")})`);
   if (verdict !== "match") problems.push([`reconciliation returned ${verdict}`, ...causes].join(": "));

@@ -70,7 +70,7 @@ const OPTIONS = {
   "drain-timeout": {
     type: "duration",
     default: 60_000,
-    help: "how long to wait for all redirected clicks to reach the ledger",
+    help: "how long to wait for missing clicks once the ledger has stopped growing",
   },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
 } as const;
@@ -140,16 +140,17 @@ async function run(client: ApiClient, follower: Follower, code: string, options:
     cycles.add(await currentCycle(client, target.token));
     const from = { cycles, token: target.token, runId };
     const recorded = await readBack(follower, from, tally, options["drain-timeout"]);
+    const missing = [...tally.redirected].filter((number) => !recorded.numbers.has(number));
+    const hasBacklog = missing.length > 0 && (await follower.hasBacklog());
     const meter = await reportAndReconcile(client, operatorKey, target.accountId, cycles);
 
-    const missing = [...tally.redirected].filter((number) => !recorded.numbers.has(number));
     const result = { ...summarizeClickRun(tally, recorded, missing, seconds), ...meter.result };
     console.log(formatClickReport(result));
     console.log(`refund the clicks: ${client.url}/ops/accounts/${target.accountId}?tab=links`);
     console.log(`check the meter:   ${client.url}/ops/reconciliation/${target.accountId}`);
     for (const error of tally.faults) console.error(`  failed: ${error}`);
     for (const name of describeMissingClicks(missing, runId)) console.error(`  missing: ${name}`);
-    const problems = findClickRunProblems(result, recorded, meter.causes);
+    const problems = findClickRunProblems(result, recorded, meter.causes, hasBacklog);
     // A new account has no other clicks, and its link has no cap, so its totals must be exact.
     if (code === NEW) problems.push(...newAccountProblems(result));
     if (tally.sent < options.clicks)
@@ -247,7 +248,7 @@ async function followAll(
 
 /**
  * Reads this run's clicks from the ledger. Clicks are recorded after their responses, so it polls until every
- * redirected click is there, or until the timeout.
+ * redirected click is there, or until none has arrived for `timeoutMs`.
  */
 async function readBack(
   follower: Follower,
@@ -255,12 +256,14 @@ async function readBack(
   tally: ClickTally,
   timeoutMs: number,
 ): Promise<Recorded> {
-  const deadlineMs = performance.now() + timeoutMs;
+  let grown = { count: 0, atMs: performance.now() };
   for (let waitMs = READ_AGAIN_FIRST_MS; ; waitMs = Math.min(waitMs * 2, READ_AGAIN_MAX_MS)) {
     const recorded = emptyRecordedClicks();
     for (const cycle of cycles) await follower.readRows({ cycle, token, runId }, recorded);
-    const isComplete = [...tally.redirected].every((number) => recorded.numbers.has(number));
-    if (isComplete || performance.now() + waitMs > deadlineMs) return recorded;
+    if ([...tally.redirected].every((number) => recorded.numbers.has(number))) return recorded;
+    const count = recorded.numbers.size;
+    if (count > grown.count) grown = { count, atMs: performance.now() };
+    else if (performance.now() - grown.atMs >= timeoutMs) return recorded;
     await sleep(waitMs);
   }
 }

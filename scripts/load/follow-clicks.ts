@@ -2,6 +2,7 @@
 // the ledger.
 import http from "node:http";
 import https from "node:https";
+import type { HealthReport } from "../../lib/server/observability/health.ts";
 import { CliError } from "../support/cli.ts";
 
 export interface ClickTally {
@@ -112,6 +113,16 @@ export function createClickClient({
       await Promise.all(
         Array.from({ length: count }, () => get("/api/health", {}, (response) => response.resume())),
       );
+    },
+
+    /** Whether the server holds clicks that it has not written to the ledger yet. */
+    async hasBacklog(): Promise<boolean> {
+      const chunks: Buffer[] = [];
+      await get("/api/health", {}, (response) => response.on("data", (chunk: Buffer) => chunks.push(chunk)));
+      // A rate-limited health check has no parts.
+      const { parts }: Partial<HealthReport> = JSON.parse(Buffer.concat(chunks).toString());
+      const backlog = parts?.spool.backlog;
+      return backlog !== undefined && backlog.queuedClicks + backlog.files > 0;
     },
 
     /** Sends one click. It is never retried, because a retry would count as another click. */

@@ -13,8 +13,8 @@ export interface FakeClickApi {
   fate: (number: number) => "booked" | "lost" | "twice" | "refused" | "cut" | "bot" | "over_cap";
   /** The user agents of the clicks. */
   readonly agents: Set<string>;
-  /** How many reads of the entries it takes for a click to appear, to simulate a writer that lags behind the redirects. */
-  readsBehind: number;
+  /** How many clicks the entries lack at their nth read, to simulate a writer that lags behind the redirects. */
+  behind: (read: number) => number;
   /** Units by which the ledger's total exceeds the sum of its entries. */
   totalDrift: number;
   /** Units by which the meter exceeds the ledger. */
@@ -68,7 +68,7 @@ export async function startFakeClickApi(): Promise<FakeClickApi> {
     if (expected !== null && token !== `Bearer ${expected}`) throw new Error(`wrong key for ${line}`);
     if (line.includes("format=ndjson")) {
       reads += 1;
-      const written = reads > fake.readsBehind ? rows : rows.slice(0, -1);
+      const written = rows.slice(0, rows.length - fake.behind(reads));
       const earlier = { referrer: "https://load.example/other/1", class: "billable" };
       const lines = [...written, earlier].map((row, index) => ({
         key: `k${index}`,
@@ -99,7 +99,9 @@ export async function startFakeClickApi(): Promise<FakeClickApi> {
       cause,
     };
     return {
-      "GET /health": {},
+      "GET /health": {
+        parts: { spool: { backlog: { queuedClicks: 0, files: Math.sign(fake.behind(reads)) } } },
+      },
       "GET /usage": { accountId: "a1" },
       "GET /ops/links?code=sale": { accountId: "a1", linkId: "l1" },
       "POST /ops/emulator/users": { kindeUserId: null },
@@ -118,7 +120,7 @@ export async function startFakeClickApi(): Promise<FakeClickApi> {
     seen: [],
     fate: () => "booked",
     agents: new Set(),
-    readsBehind: 0,
+    behind: () => 0,
     totalDrift: 0,
     drift: 0,
     isAtProvider: false,

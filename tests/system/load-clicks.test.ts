@@ -78,9 +78,25 @@ describe("a load run of clicks", () => {
   });
 
   test("waits for clicks that are recorded after their redirects", async () => {
-    fake.readsBehind = 2;
+    fake.behind = (read) => (read <= 2 ? 1 : 0);
     const run = await load("new", "--clicks", "20", "--drain-timeout", "20s");
     expect(run).toMatchObject({ status: 0, stderr: "" });
+  });
+
+  test("waits beyond its timeout while the ledger grows", async () => {
+    fake.behind = (read) => 3 - read;
+    const run = await load("new", "--clicks", "20", "--drain-timeout", "1ms");
+    expect(run).toMatchObject({ status: 0, stderr: "" });
+  });
+
+  test("names the spool if the ledger stops growing while clicks wait there", async () => {
+    fake.behind = () => 2;
+    const run = await load("new", "--clicks", "20", "--drain-timeout", "1ms");
+    expect(run.status).toBe(1);
+    expect(run.stderr).toContain(
+      "load: 2 redirected clicks are not in the ledger. Clicks still wait in the server's spool",
+    );
+    expect(run.stderr).not.toContain("HOLDFAST_CLICK_EXEMPT_ADDRESSES");
   });
 
   test("lists each redirected click that is missing from the ledger, and exits with 1", async () => {
@@ -90,7 +106,9 @@ describe("a load run of clicks", () => {
     expect(JSON.parse(lastLine(run.stdout))).toMatchObject({ redirected: 10, recorded: 8, lost: 2 });
     expect(run.stderr).toMatch(/missing: the click from https:\/\/load\.example\/[0-9a-f]{10}\/3\n/);
     expect(run.stderr).toMatch(/missing: the click from https:\/\/load\.example\/[0-9a-f]{10}\/7\n/);
-    expect(run.stderr).toContain("load: 2 redirected clicks are not in the ledger");
+    expect(run.stderr).toMatch(
+      /load: 2 redirected clicks are not in the ledger.*HOLDFAST_CLICK_EXEMPT_ADDRESSES/,
+    );
   });
 
   test("detects a click that is recorded twice, even if another one is lost", async () => {
@@ -141,7 +159,7 @@ describe("a load run of clicks", () => {
   });
 
   test("revokes its temporary key even if the wait for the ledger is abandoned", async () => {
-    fake.readsBehind = Infinity;
+    fake.behind = () => 1;
     const argv = ["new", "--url", fake.url, "--operator-key", FAKE_OPERATOR_KEY, "--clicks", "3"];
     const child = spawn(process.execPath, ["scripts/load.mjs", ...argv], { stdio: "ignore" });
     const ended = once(child, "close");
