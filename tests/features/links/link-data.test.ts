@@ -230,3 +230,30 @@ test.each([
   const file = Buffer.from(`target,title,\nhttps://shop.example/a,Winter,${cell}\n`);
   expect(await ada("POST /links/import", file)).toMatchObject(expected);
 });
+
+test("rows that omit their last cells are imported, and the dry run names them", async () => {
+  const ada = await (await openProduct()).customer("ada", {});
+  const file = Buffer.from(
+    "code,target,title\naaa,https://x.test/a\nbbb,https://x.test/b,\nccc,https://x.test/c",
+  );
+  const message = expect.stringContaining("the header has 3 cells but the row has 2");
+  const result = { created: 3, errors: [], warnings: [2, 4].map((row) => ({ row, message })) };
+  expect(await ada("POST /links/import?dryRun=true", file)).toMatchObject(result);
+  expect(await ada("POST /links/import", file)).toMatchObject(result);
+});
+
+test("rows whose expiry was imported as the start of its day are recognized in a repeat", async () => {
+  const ada = await (await openProduct()).customer("ada", {});
+  const fileOf = (target: string, time: string) =>
+    Buffer.from(`target,valid until\n${target},2037-03-30${time}\n${target},2037-03-31${time}`);
+  await ada("POST /links/import", fileOf("https://x.test/old", "T00:00Z"));
+  expect(await ada("POST /links/import", fileOf("https://x.test/old", ""))).toMatchObject({
+    created: 0,
+    skipped: 2,
+  });
+  for (const created of [2, 0])
+    expect(await ada("POST /links/import", fileOf("https://x.test/new", ""))).toMatchObject({
+      created,
+      errors: [],
+    });
+});

@@ -71,9 +71,15 @@ export function guessMapping(header: readonly string[]): ColumnMapping {
   return mapping;
 }
 
-export function isShlinkExport(header: readonly string[]): boolean {
+/** The headers that identify the exports of shorteners that forward a visitor's query, and have no column for that. */
+const FORWARDING_EXPORTS = {
+  shlink: ["shortcode", "shorturl", "longurl"],
+  dub: ["shortlink", "destinationurl"],
+};
+
+export function forwardsQueries(header: readonly string[]): boolean {
   const names = new Set(header.map(normalize));
-  return ["shortcode", "shorturl", "longurl"].every((name) => names.has(name));
+  return Object.values(FORWARDING_EXPORTS).some((known) => known.every((name) => names.has(name)));
 }
 
 /** A column as the file names it, or by its position if it has no header. */

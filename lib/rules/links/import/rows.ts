@@ -1,16 +1,18 @@
 import { unescapeFormulas } from "../../../shared/csv.ts";
+import { DAY_MS } from "../../../shared/durations.ts";
 import { hasRepeatedScheme, trimInvisible, withScheme } from "../typed-target.ts";
 import { checkCustomCode } from "../code.ts";
 import { isValidExpiry, splitTags, TAG_CHARS_MAX, TAGS_MAX, TITLE_CHARS_MAX } from "../link-fields.ts";
 import { checkTarget } from "../target.ts";
-import { columnName, type Field, isShlinkExport, type ColumnMapping } from "./columns.ts";
+import { columnName, type Field, forwardsQueries, type ColumnMapping } from "./columns.ts";
 import { ImportError } from "./errors.ts";
 import type { ImportedLink, ImportRow } from "./run.ts";
-import { isFilled, type Sheet } from "./sheet.ts";
+import { isFilled, SEPARATORS, type Sheet } from "./sheet.ts";
 import {
   type DateOrder,
   dateOrderOf,
   EMPTY_VALUE_PATTERN,
+  isDateOnly,
   parseCap,
   type ParsedValue,
   parseFlag,
@@ -46,29 +48,22 @@ export function* readRows(
     header.length,
     rows.reduce((least, { cells }) => Math.min(least, cells.length), Infinity),
   );
-  // Shlink forwards queries by default, and its export has no column for that.
-  const forwardsByDefault = isShlinkExport(header) || undefined;
+  const forwardsByDefault = forwardsQueries(header) || undefined;
   const orderOf = (field: Field): DateOrder | undefined =>
     dateOrderOf(rows.map(({ cells }) => cells[mapping.indexOf(field)] ?? ""));
   const orders = { createdAt: orderOf("createdAt"), expiresAt: orderOf("expiresAt") };
   for (const { row, cells } of rows) {
     try {
-      if (
-        cells.length < header.findLastIndex(isFilled) + 1 ||
-        cells.length > width ||
-        cells.slice(header.length).some(isFilled)
-      ) {
-        const advice =
-          cells.length < header.length
-            ? "it may be cut off or use another separator"
-            : "put quotes around a cell that contains the separator";
-        throw new ImportError(
-          `the header has ${header.length} cells but the row has ${cells.length}; ${advice}`,
-        );
-      }
+      const counts = `the header has ${header.length} cells but the row has ${cells.length}`;
+      if (cells.length > width || cells.slice(header.length).some(isFilled))
+        throw new ImportError(`${counts}; put quotes around a cell that contains the separator`);
+      const isShort = cells.length <= header.findLastIndex(isFilled);
+      if (isShort && cells.length === 1 && SEPARATORS.some((separator) => cells[0]!.includes(separator)))
+        throw new ImportError(`${counts}; it may use another separator`);
       const reader = new RowReader(header, cells, mapping, orders);
       const link = reader.link(nowMs, forwardsByDefault);
       const { warnings } = reader;
+      if (isShort) warnings.push(`${counts}, so the others count as empty; check that it is not cut off`);
       const codes = readCodes(reader.text("code"), reader.text("shortLink"), reader.text("customLink"));
       if (codes.length === 0) yield { row, link, warnings };
       for (const code of codes) {
@@ -117,7 +112,7 @@ class RowReader {
       createdAtMs: this.createdAtMs(nowMs),
       isActive: this.optional("active", parseFlag),
       forwardQuery: this.optional("forwardQuery", parseFlag) ?? forwardsByDefault,
-      expiresAtMs: this.optional("expiresAt", (text) => parseExpiry(text, this.orders.expiresAt)),
+      ...this.optional("expiresAt", (text) => parseExpiry(text, this.orders.expiresAt)),
       expiredTarget: this.optional("expiredTarget", parseTarget),
       capUnits: this.optional("cap", parseCap),
       overCapTarget: this.optional("overCapTarget", parseTarget),
@@ -199,10 +194,18 @@ function parseTarget(typed: string): ParsedValue<string> {
   return checked.kind === "ok" ? { value: text } : { problem: checked.message };
 }
 
-function parseExpiry(text: string, order: DateOrder | undefined): ParsedValue<number> {
+/** A link whose expiry is only a date works through that day. */
+function parseExpiry(
+  text: string,
+  order: DateOrder | undefined,
+): ParsedValue<Pick<ImportedLink, "expiresAtMs" | "lastDayMs">> {
   const parsed = parseTime(text, order);
-  return "problem" in parsed || isValidExpiry(parsed.value)
-    ? parsed
+  if ("problem" in parsed) return parsed;
+  const value = isDateOnly(text)
+    ? { expiresAtMs: parsed.value + DAY_MS, lastDayMs: parsed.value }
+    : { expiresAtMs: parsed.value };
+  return isValidExpiry(value.expiresAtMs)
+    ? { value }
     : { problem: "is before 2000 or too far in the future" };
 }
 

@@ -5,6 +5,7 @@ import { ImportError } from "./errors.ts";
 
 export const IMPORT_BYTES_MAX = 16 * 1024 * 1024;
 export const IMPORT_ROWS_MAX = 100_000;
+export const SEPARATORS = [",", ";", "\t", "|"];
 const COLUMNS_MAX = 100;
 /**
  * The maximum number of cells in a file. This bounds the parser's time and memory for a file that consists mostly of
@@ -58,7 +59,7 @@ export const isFilled = (cell: string): boolean => cell.trim() !== "";
  * as data.
  */
 function findHeader(text: string): SheetRow & { delimiter: string } {
-  const candidates = [",", ";", "\t", "|"].flatMap((delimiter) => {
+  const candidates = SEPARATORS.flatMap((delimiter) => {
     const { data } = Papa.parse<string[]>(text.slice(0, HEADER_WITHIN_CHARS), {
       delimiter,
       newline: "\n",

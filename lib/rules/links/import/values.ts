@@ -83,6 +83,9 @@ export function parseTime(typed: string, order?: DateOrder): ParsedValue<number>
   return parsed.ok ? { value: parsed.anchorMs } : { problem: "is not a date and time that exists" };
 }
 
+/** Whether a text that `parseTime` accepts is neither a Unix time nor has a time of day. */
+export const isDateOnly = (typed: string): boolean => !/^\d{10}|^\d{8}T|:/.test(typed);
+
 /** Parses a date, and returns it as YYYY-MM-DD. */
 function parseDate(text: string, order: DateOrder | undefined): ParsedValue<string> {
   const parts =

@@ -23,7 +23,7 @@ const EXPORTS: [name: string, header: string, row: string[], links: object[]][] 
     "Dub",
     "Short link,Destination URL,Clicks,Created at,Link ID,Tags,Archived",
     ["https://dub.sh/Ab1", target, "9", "2026-08-21T09:30:00.000Z", "link_1", "'-50%, b", "No"],
-    [{ ...link, createdAtMs, tags: ["-50%", "b"] }],
+    [{ ...link, createdAtMs, tags: ["-50%", "b"], forwardQuery: true }],
   ],
   [
     "Shlink",
@@ -37,7 +37,7 @@ const EXPORTS: [name: string, header: string, row: string[], links: object[]][] 
     "Link,Custom Link,Date created,Title,Destination URL,Engagements,Status",
     ["bit.ly/Ab1", "https://bit.ly/menu", "2026-08-21 09:30:00", title, target, "9", "Active"],
     [
-      { ...link, title, createdAtMs },
+      { ...link, title, createdAtMs, forwardQuery: undefined },
       { code: "menu", target },
     ],
   ],
@@ -85,7 +85,8 @@ describe.each(EXPORTS)("an export of %s", (_name, header, row, links) => {
 
 test.each([
   ["an unquoted comma", "a,,https://x.test/1,2,", /cells/],
-  ["a truncated row", "a,,https://x.te", /cells/],
+  ["another separator", "a;;https://x.test/;", /another separator/],
+  ["a row that ends before its target", "a,", /"target" is empty/],
   ["a code that a spreadsheet changed", "7,https://s.test/007,https://x.test/,", /does not match/],
   [
     "an ambiguous expiry",
@@ -106,8 +107,8 @@ test.each([
 });
 
 test.each([
-  [["31/01/2037"], { expiresAtMs: Date.UTC(2037, 2, 4) }],
-  [["01/31/2037 10:00"], { expiresAtMs: Date.UTC(2037, 3, 3) }],
+  [["31/01/2037"], { expiresAtMs: Date.UTC(2037, 2, 5) }],
+  [["01/31/2037 10:00"], { expiresAtMs: Date.UTC(2037, 3, 4) }],
   [["31/01/2037", "01/31/2037"], { cause: expect.stringContaining("day first or month first") }],
 ])("04/03/2037 in a column with %j is %j", (others, expected) => {
   const lines = ["04/03/2037", ...others].map((date) => `https://x.test/,${date}`);
@@ -175,4 +176,17 @@ test("invisible characters around a code or a URL are dropped", () => {
   expect(read(`code,shortUrl,target,overCapTarget,expiredTarget,capUnits\n${cells.join(",")}`)).toMatchObject(
     [{ code: "zw", target: url, overCapTarget: url, expiredTarget: url, capUnits: undefined }],
   );
+});
+
+test.each([
+  ["2027-03-31", "2027-04-01T00:00Z"],
+  ["20270331", "2027-04-01T00:00Z"],
+  ["31 March 2027", "2027-04-01T00:00Z"],
+  ["2027-03-31 00:00", "2027-03-31T00:00Z"],
+  ["20270331T000000Z", "2027-03-31T00:00Z"],
+  ["1806451200", "2027-03-31T00:00Z"],
+])("a link that is valid until %s expires at %s", (typed, expiry) => {
+  expect(read(`target,valid until,created\nhttps://x.test/,${typed},2026-03-31`)).toMatchObject([
+    { expiresAtMs: Date.parse(expiry), createdAtMs: Date.UTC(2026, 2, 31) },
+  ]);
 });
