@@ -6,16 +6,19 @@ import type { EngineClock } from "../local-convex/clock.ts";
 import { createEngine, type Engine } from "../local-convex/engine.ts";
 import { startServer } from "../local-convex/server.ts";
 import { createOperatorKey } from "../server/auth/api-keys.ts";
-import { ShutdownDrain } from "../server/drain.ts";
+import { sharedShutdownDrain, ShutdownDrain } from "../server/drain.ts";
 import { gatewaySettingsOf } from "../server/gateway/settings.ts";
 import { createWebServer } from "../server/http/node-http.ts";
 import { logLine, processDeps } from "../server/process-deps.ts";
+import { SECOND_MS } from "../shared/durations.ts";
 import { holdfastFunctions } from "./functions.ts";
 import { createTestRequestListener } from "./request-listener.ts";
 
 const HOST = "127.0.0.1";
 /** Links can be managed, but their redirects are not served. */
 const SHORT_URL = "https://links.invalid";
+/** How long closing waits for writes that no request waited for, such as a key's last use. */
+const BACKGROUND_WRITES_MS = 5 * SECOND_MS;
 
 export interface Instance {
   readonly engine: Engine;
@@ -64,6 +67,7 @@ export async function startInstance(
   const server = createWebServer(createTestRequestListener(deps, settings, drain, env));
   await once(server.listen(port, HOST), "listening");
   cleanups.push(
+    () => sharedShutdownDrain().wait(BACKGROUND_WRITES_MS),
     () => server.close().closeAllConnections(),
     () => drain.run(0),
   );

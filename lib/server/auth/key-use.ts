@@ -3,13 +3,14 @@ import { MINUTE_MS } from "../../shared/durations.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { BackendError, Caller, ConvexGateway } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
+import { sharedShutdownDrain } from "../drain.ts";
 
 const RECORD_EVERY_MS = MINUTE_MS;
 const KEYS_MAX = 10_000;
 
 /**
  * Keeps "Last used" current for a key that only reads. A mutation records its key's use itself. After a successful
- * query or action, this sends one mutation per key and minute, for which the caller does not wait.
+ * query or action, this sends one mutation per key and minute, for which only a shutdown waits.
  */
 export function recordKeyReads(
   gateway: ConvexGateway,
@@ -23,9 +24,10 @@ export function recordKeyReads(
     const hash = caller.keyHash;
     if (Math.abs(nowMs() - (recordedAtMs.get(hash) ?? -Infinity)) < RECORD_EVERY_MS) return result;
     recordedAtMs.set(hash, nowMs());
-    gateway
+    const recorded = gateway
       .mutation(convexApi.access.keys.recordUse, { hash })
       .catch(({ fault }: BackendError) => log({ event: "key_use_not_recorded", fault }));
+    sharedShutdownDrain().track(recorded);
     return result;
   }
 

@@ -1,5 +1,5 @@
 import OpenAI from "openai";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Holdfast } from "../../../lib/sdk/index.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import type { TestHoldfastOptions } from "../../../lib/testing/public.d.ts";
@@ -81,4 +81,15 @@ test("invalid input fails with a specific error, and a closed instance is unreac
   await holdfast.close();
   await expect(client.customers.list({ retryForMs: 0 })).rejects.toMatchObject({ code: "connection_failed" });
   await expect(holdfast.advanceMs(1)).rejects.toThrow(/shutting down/);
+});
+
+test("closing right after a key's first read logs nothing", async () => {
+  const { holdfast, operator } = await start();
+  await new Holdfast(holdfast).customers.upsert("acme", {});
+  const { secret: apiKey } = await operator.call("createServiceKey", { name: "reader" });
+  const write = vi.spyOn(process.stderr, "write");
+  onTestFinished(() => write.mockRestore());
+  await new Holdfast({ baseUrl: holdfast.baseUrl, apiKey }).customers.get("acme");
+  await holdfast.close();
+  expect(write.mock.calls).toEqual([]);
 });
