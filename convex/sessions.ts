@@ -4,6 +4,7 @@ import { SESSIONS_PER_USER_MAX } from "../lib/rules/accounts/sessions";
 import { internalQuery } from "./_generated/server";
 import { requireSignedIn, signedInClaimsValidator } from "./lib/callers";
 import { serverMutation, serverQuery } from "./lib/functions";
+import { findSessionOperator } from "./lib/operators";
 import { findSession, isOpenFor, restoreFields, sessionArgs } from "./lib/sessions";
 
 export const experimental_reuseContext = true;
@@ -40,11 +41,14 @@ export const end = serverMutation({
   },
 });
 
+/** `kindeUserId` is the subject of the browser's token, which in an operator key's token is the id of its session. */
 export const status = serverQuery({
   args: { kindeUserId: v.string(), ...sessionArgs },
   returns: v.union(v.literal("open"), v.literal("ended")),
-  handler: async (ctx, { kindeUserId, sessionId }) =>
-    isOpenFor(await findSession(ctx, sessionId), kindeUserId) ? ("open" as const) : ("ended" as const),
+  handler: async (ctx, { kindeUserId, sessionId }): Promise<"open" | "ended"> => {
+    if (isOpenFor(await findSession(ctx, sessionId), kindeUserId)) return "open";
+    return (await findSessionOperator(ctx, kindeUserId)) === null ? "ended" : "open";
+  },
 });
 
 /** Authenticates the caller of an action, which cannot read the database itself. */

@@ -106,10 +106,11 @@ test("/ops returns 403 to a customer, on the page and in the functions", async (
     const response = await fetch("/api/session", { method: "POST", body: "{}" });
     return ((await response.json()) as { accessToken: string }).accessToken;
   });
+  const sessionId = (await page.context().cookies()).find(({ name }) => name === "holdfast_session")?.value;
   const called = await fetch(`${stack.convexUrl}/api/query`, {
     method: "POST",
     headers: { "content-type": "application/json", authorization: `Bearer ${token}` },
-    body: JSON.stringify({ path: "health:forOperators", args: {}, format: "json" }),
+    body: JSON.stringify({ path: "health:forOperators", args: { sessionId }, format: "json" }),
   });
   expect(await called.json()).toMatchObject({ status: "error", errorData: { code: "forbidden" } });
 });

@@ -3,7 +3,13 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { SESSIONS_PER_USER_MAX } from "../../../../lib/rules/accounts/sessions.ts";
 import { HOUR_MS } from "../../../../lib/shared/durations.ts";
-import { type Backend, createBackend, SERVER_SECRET, START_MS } from "../../../helpers/backend.ts";
+import {
+  type Backend,
+  createBackend,
+  OPERATOR_KEY_HASH,
+  SERVER_SECRET,
+  START_MS,
+} from "../../../helpers/backend.ts";
 import { withTempFolder } from "../../../../scripts/support/temp/engine.ts";
 
 let backend: Backend;
@@ -38,6 +44,16 @@ test("a token without its open session is not signed in, even if its user has ne
       data: { code: "unauthorized" },
     });
   expect(await user.query("signIn:me", { sessionId: "a" })).toBeNull();
+});
+
+test("the session of an operator key is open without a session cookie", async () => {
+  const id = await backend.mutation<string>("operatorSessions:open", {
+    ...server,
+    keyHash: OPERATOR_KEY_HASH,
+  });
+  expect(await statusOf(undefined, id)).toBe("open");
+  await backend.patchRow(id, { keyHash: "replaced" });
+  expect(await statusOf(undefined, id)).toBe("ended");
 });
 
 test("a session that 0.11.0 marked as ended stays ended", async () => {
