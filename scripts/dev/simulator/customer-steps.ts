@@ -1,9 +1,10 @@
 /** Simulation steps at the provider: plan changes, payments, sign-ins and meter writes by a third party. */
-import { SYSTEM_CALLER, type Caller } from "../../../lib/local-convex/invocation.ts";
+import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import type { RandomChoices } from "./chance.ts";
 import { FEATURES } from "./features.ts";
 import type { SimulationState } from "./perform.ts";
 import type { Customer } from "./provider.ts";
+import { type Server, SERVER_SECRET } from "./server.ts";
 
 const DELTA_MAX = 40;
 
@@ -11,15 +12,22 @@ function customersOf({ actors }: SimulationState): Customer[] {
   return actors.flatMap(({ customer }) => customer ?? []);
 }
 
-/** Returns a caller that is signed in as this customer. */
-export function signedInCaller({ userId }: Customer): Caller {
+/** Signs in as this customer, and calls an action. Returns null if the retries run out. */
+export async function callSignedIn<Result>(
+  server: Server,
+  { userId }: Customer,
+  path: string,
+): Promise<Result | null> {
+  const session = { serverSecret: SERVER_SECRET, kindeUserId: userId, sessionId: userId, previousId: userId };
+  const sessionId = await server.call<string>("mutation", "sessions:open", session);
+  if (sessionId === null) return null;
   const identity = {
     tokenIdentifier: `simulated|${userId}`,
     issuer: "simulated",
     subject: userId,
     permissions: [],
   };
-  return { ...SYSTEM_CALLER, admin: false, identity };
+  return await server.call("action", path, { sessionId }, { ...SYSTEM_CALLER, admin: false, identity });
 }
 
 function pickSubscriber(scene: SimulationState, chance: RandomChoices): Customer {
@@ -47,7 +55,7 @@ export async function refreshOrSignIn(scene: SimulationState, chance: RandomChoi
   const { server, trace } = scene.world;
   const customer = chance.pick(customersOf(scene));
   const path = chance.pick(["limits:refreshNow", "signIn:enter"]);
-  const result = await server.call<{ kind?: string }>("action", path, {}, signedInCaller(customer));
+  const result = await callSignedIn<{ kind?: string }>(server, customer, path);
   trace.note(`${customer.givenName} ${path} ${result?.kind ?? ""}`);
 }
 

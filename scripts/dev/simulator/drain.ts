@@ -1,5 +1,5 @@
 import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
-import { signedInCaller } from "./customer-steps.ts";
+import { callSignedIn } from "./customer-steps.ts";
 import { runOperatorAction } from "./operator-steps.ts";
 import { checkReporter } from "./final-checks.ts";
 import type { SimulationState } from "./perform.ts";
@@ -48,8 +48,7 @@ export async function drainPendingWork(scene: SimulationState): Promise<void> {
   await machine.sleep(30 * SECOND_MS);
   await runOperatorAction(world, "drift:check");
   for (const { customer, keyHash } of scene.actors) {
-    if (customer !== null)
-      await world.server.call("action", "limits:refreshNow", {}, signedInCaller(customer));
+    if (customer !== null) await callSignedIn(world.server, customer, "limits:refreshNow");
     await world.server.as(keyHash).mutation("credits:ensure");
   }
   // Skip the delays again, because the repairs above may have scheduled more work.

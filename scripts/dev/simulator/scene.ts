@@ -1,4 +1,4 @@
-import { signedInCaller } from "./customer-steps.ts";
+import { callSignedIn } from "./customer-steps.ts";
 import type { SimulatedShortLink } from "./clicks.ts";
 import { ADDED_FEATURE_LIMITS, MEMBERS } from "./features.ts";
 import type { CustomerRequest } from "./judge/operations.ts";
@@ -65,7 +65,7 @@ export async function createSimulationState(world: SimulatedWorld): Promise<Simu
     const name = `customer-${index + 1}`;
     const customer = world.provider.signUp(name, signedUpAtMs, true);
     const made = await arriveWithEarlierTotals(world, customer, () =>
-      world.server.call<{ accountId: string }>("action", "signIn:enter", {}, signedInCaller(customer)),
+      callSignedIn<{ accountId: string }>(world.server, customer, "signIn:enter"),
     );
     actors.push(await setUpActor(world, name, requireResult(made).accountId, customer, actors.length + 1));
   }
