@@ -10,6 +10,7 @@ import {
 } from "../../../lib/rules/dashboard/headline.ts";
 import { ruleText } from "../../../lib/rules/dashboard/price-sentence.ts";
 import { sumByKey } from "../../../lib/rules/dashboard/totals.ts";
+import type { Standing } from "../../../lib/rules/gate/overdue.ts";
 import { type Display, formatFigure, unitName, unitNameForCount } from "../../../lib/shared/unit-text.ts";
 import { type Source, sourcesOf, withSpentUnits } from "./balance-sources.ts";
 import { type RunningUsage, spentSoFarText, spentUnitsOf } from "./limit-warning.ts";
@@ -53,13 +54,20 @@ export function Balance(props: {
   isPlain?: boolean;
   /** Whether requests are refused, which can happen although units are left. */
   isBlocked?: boolean;
+  overdue?: Standing | null;
   /** When the subscription ends, if it was canceled. Nothing resets from then on. */
   endsAtMs?: number | null;
   /** Puts the available units beside the figure on a wide screen, so that a hold does not move what is below. */
   isCompact?: boolean;
   children?: ReactNode;
 }): ReactNode {
-  const { usage, charge, isPlain = false } = props;
+  const { overdue, charge, isPlain = false } = props;
+  // A customer without credit cannot use overage, nor the included units of a plan that is withheld.
+  const usage = {
+    ...props.usage,
+    ...(overdue?.isBlocked && { isPriced: false }),
+    ...(overdue?.isPlanWithheld && { included: null }),
+  };
   const { name, display } = props.feature;
   const headline = headlineOf(usage);
   const { running, cycle } = usage;
