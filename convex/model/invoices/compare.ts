@@ -85,7 +85,7 @@ export const run = internalMutation({
     await updateWaivedTotal(ctx, cycle, currency, before?.invoicing.waivedAmount, invoicing.waivedAmount);
     if (before !== null) await ctx.db.patch(before._id, row);
     const subject = before?._id ?? (await ctx.db.insert("invoiceChecks", { accountId, cycle, ...row }));
-    if (refund && step && step.kind !== "wait") await settleRefund(reader, refund, step);
+    if (refund && step && step.kind !== "wait") await settleRefund(reader, found, refund, step);
     else await updateReviews(reader, subject, { ...found, evidence }, invoicing);
     return true;
   },

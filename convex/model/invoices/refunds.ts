@@ -1,9 +1,10 @@
 import { type RefundStep } from "../../../lib/providers/stripe/refund-credit";
 import { newDeltaDeadlineMs } from "../../../lib/providers/stripe/span";
 import type { MutationCtx } from "../../_generated/server";
+import { hasStripeSubscription } from "../../lib/subscribers";
 import type { AccountReader } from "../pricing/reader";
-import { isItemPending, OPEN_ITEMS_MAX, recentItems, itemsOfCycle } from "../providers/stripe/invoiceItems";
-import { requestInvoiceRead, findInvoiceCheck } from "../providers/stripe/invoiceQueue";
+import { isItemPending, OPEN_ITEMS_MAX, recentItems } from "../providers/stripe/invoiceItems";
+import { requestInvoiceRead } from "../providers/stripe/invoiceQueue";
 import { uncreditedRefundOf, type Refund } from "../providers/stripe/refundCredits";
 import { reviewMeterDifference, stripeMetersOf } from "../providers/stripe/unsentUsage";
 import { acceptInvoicedDifference, requestCorrection } from "./corrections";
@@ -11,19 +12,16 @@ import type { CycleEvidence } from "./evidence";
 
 /*
  * Credits refunded usage that Stripe has received. Later usage offsets a refund until the meter closes, so only what is
- * left then is credited. The renewal is still a draft at that time, and takes the credit itself.
+ * left then is credited. The renewal is still a draft at that time, and takes the credit itself. So does the last
+ * invoice of a subscription that ends within its cycle.
  */
 
 /** Returns the refunds of a cycle that the next invoice will credit. */
-export async function comingCreditsOf(
-  reader: AccountReader,
-  cycle: string,
-  currency: string,
-): Promise<Refund[]> {
+export async function comingCreditsOf(reader: AccountReader, cycle: string): Promise<Refund[]> {
   const credits: Refund[] = [];
   for (const stripe of await stripeMetersOf(reader.ctx, reader.stored._id, cycle)) {
     const refund = await uncreditedRefundOf(reader, stripe);
-    if (refund?.currency === currency && refund.obstacle === undefined) credits.push(refund);
+    if (refund !== null && refund.obstacle === undefined) credits.push(refund);
   }
   return credits;
 }
@@ -33,7 +31,9 @@ export async function findUncreditedRefund(
   { meters }: CycleEvidence,
 ): Promise<Refund | null> {
   for (const stripe of meters) {
-    if (reader.nowMs < newDeltaDeadlineMs(stripe.to.span) || stripe.outbox.pending !== null) continue;
+    const { span } = stripe.to;
+    const isCutShort = !hasStripeSubscription(reader.stored) && span.endMs < span.cycleEndMs;
+    if ((reader.nowMs < newDeltaDeadlineMs(span) && !isCutShort) || stripe.outbox.pending !== null) continue;
     const refund = await uncreditedRefundOf(reader, stripe);
     if (refund !== null) return refund;
   }
@@ -43,6 +43,7 @@ export async function findUncreditedRefund(
 /** Credits the refund or opens its review, and asks for another comparison. */
 export async function settleRefund(
   reader: AccountReader<MutationCtx>,
+  { corrections }: CycleEvidence,
   refund: Refund,
   step: RefundStep,
 ): Promise<void> {
@@ -54,32 +55,8 @@ export async function settleRefund(
   else {
     await acceptInvoicedDifference(reader, stripe);
     const { _id, cycle } = stripe.meter;
-    const earlier = (await itemsOfCycle(ctx, account._id, cycle)).filter(
-      ({ source }) => source === "correction",
-    );
-    const key = `refund-${_id}-${earlier.length + 1}`;
+    const key = `refund-${_id}-${corrections.length + 1}`;
     if (step.kind === "credit") await requestCorrection(reader, { key, cycle, amount, currency }, step.draft);
   }
   await requestInvoiceRead(ctx, account._id, nowMs);
-}
-
-/** Credits the open cycle's refunds before its subscription ends, because no later usage can offset them. */
-export async function creditRefundsNow(
-  reader: AccountReader<MutationCtx>,
-  currency: string,
-): Promise<boolean> {
-  const { ctx, stored: account, cycle } = reader;
-  const credits = await comingCreditsOf(reader, cycle.name, currency);
-  if (credits.length > 0 && (await findInvoiceCheck(ctx, account._id, cycle.name)) === null) {
-    const unknown = { expectedAmount: null, invoicedAmount: null, creditedAmount: null, checkedAtMs: null };
-    const invoicing = { ...unknown, status: "pending" } as const;
-    await ctx.db.insert("invoiceChecks", {
-      accountId: account._id,
-      cycle: cycle.name,
-      invoicing,
-      difference: "0",
-    });
-  }
-  for (const refund of credits) await settleRefund(reader, refund, { kind: "credit" });
-  return credits.length > 0;
 }

@@ -13,6 +13,7 @@ import type { QueryCtx } from "../../_generated/server";
 import type { Principal } from "../../lib/principal";
 import { refuse } from "../../lib/refuse";
 import { findJobOfAccount } from "../../lib/lookups";
+import { hasStripeSubscription } from "../../lib/subscribers";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { addUnpricedUnits } from "../gate/unpricedUsage";
 import { adjustmentsOf } from "../ledger/adjustments";
@@ -23,6 +24,7 @@ import { findLink } from "../links/clicks";
 import { startClickRefund } from "../links/refunds";
 import { AccountReader } from "../pricing/reader";
 import { isLinkedAt } from "../pricing/terms";
+import { requestInvoiceRead } from "../providers/stripe/invoiceQueue";
 import { nameStripeRefund, type RefundWarning, stripeRefundWarnings } from "../providers/stripe/refunds";
 import { writeAuditLog } from "../records/auditLog";
 import { mayBeArchived, mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
@@ -228,6 +230,8 @@ async function stripeWarnings(
   if (warnings.length > 0) {
     const job = origin.kind === "job" ? await unit.ctx.db.get(origin.jobId) : null;
     await nameStripeRefund(unit.ctx, meterId, job?.key ?? eventKeyOf(key));
+    // No event tells of a credit note, which would replace the credit that the next payment shows.
+    if (hasStripeSubscription(unit.account)) await requestInvoiceRead(unit.ctx, unit.account._id, unit.nowMs);
   }
   return warnings;
 }

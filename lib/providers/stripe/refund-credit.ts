@@ -6,13 +6,14 @@ import {
   invoicesOfCycle,
   renewalsAfter,
   unexplainedAmount,
+  INVOICES_FINAL_AFTER_MS,
 } from "./invoice-comparison.ts";
 import type { Invoice } from "./invoices.ts";
 
 /** Why refunded usage is not credited by itself. Only `unpaid` can pass without a review. */
 export const REFUND_OBSTACLE_TEXTS = {
   returned:
-    "left to a review, because an adjustment or a refund of the payment may already have returned that money",
+    "left to a review, because an adjustment, a credit note or a refund of the payment may already have returned that money",
   discounted: "left to a review, because the usage has a discount",
   uncomparable: "left to a review, because the cycle cannot be compared with its invoices",
   written_off: "left to a review, because its invoice was not paid in Stripe",
@@ -44,7 +45,10 @@ export function decideRefundCredit(
     each.id === draft?.id ? { ...each, status: "open" } : each,
   );
   const ifFinal = { ...evidence, invoices };
-  const comparison = compareInvoices(ifFinal, nowMs);
+  // No renewal follows a subscription that has ended within its cycle, so its invoices are complete.
+  const { endMs } = evidence.cycle;
+  const atMs = nowMs < endMs ? endMs + INVOICES_FINAL_AFTER_MS : nowMs;
+  const comparison = compareInvoices(ifFinal, atMs);
   if (comparison.status === "pending" && comparison.invoicedAmount === null) return { kind: "wait" };
   const isCreditable =
     comparison.status === "differs" &&
@@ -53,12 +57,12 @@ export function decideRefundCredit(
     (obstacle === undefined || obstacle === "unpaid") &&
     // Stripe rounds each line, so the invoices can charge a little less than the refund is worth.
     (toScaled(unexplainedAmount(ifFinal, comparison)) <= toScaled(amount) ||
-      compareInvoices({ ...ifFinal, awaited: [...evidence.awaited, amount] }, nowMs).status === "pending");
+      compareInvoices({ ...ifFinal, awaited: [...evidence.awaited, amount] }, atMs).status === "pending");
   if (isCreditable && (draft !== undefined || isSubscribed))
     // An unpaid invoice can still be voided, and then there is nothing to return.
     return obstacle === "unpaid" ? { kind: "wait" } : { kind: "credit", draft };
-  // A draft's lines can still change.
-  if (draft !== undefined) return { kind: "wait" };
+  // A draft's lines can still change, and so can an open cycle.
+  if (draft !== undefined || nowMs < endMs) return { kind: "wait" };
   return {
     kind: comparison.status === "differs" || comparison.status === "not_checked" ? "review" : "settled",
   };

@@ -145,13 +145,24 @@ test("a credit that waits for a reader that has died is sent when its lease ends
   expect(s.stripe.invoiceItems).toMatchObject([{ amount: -5000 }]);
 });
 
+test("a refund is returned once if ending its subscription fails", async () => {
+  const s = await open();
+  await s.refund();
+  s.stripe.fault = (_, method) => (method === "DELETE" ? "403" : null);
+  const body = { subscriptionId: s.subscription.id };
+  expect(await s.service("POST /customers/acme/subscription/end", body)).toMatchObject({ status: 400 });
+  await s.use(8000);
+  await s.renew();
+  expect(s.renewals()).toEqual([100]);
+});
+
 test("a subscription that is ended now does not charge refunded usage", async () => {
   const s = await open();
   await s.refund();
   const path = "POST /customers/acme/subscription/end";
   const { quote } = await s.ok(s.service(path, { subscriptionId: s.subscription.id }));
   expect(quote).toMatchObject({ unbilledUsage: "50.00", pendingItems: "-50.00" });
-  for (const days of [0.1, 31, 5]) await s.pass(days * DAY_MS);
+  for (const days of [0, 0.1, 31, 5]) await s.pass(days * DAY_MS);
   expect([s.renewals(), await s.everOpened()]).toEqual([[0], []]);
   expect(await s.statement()).toMatchObject(matchingInvoiceFields("0.00"));
 });
@@ -190,6 +201,16 @@ test.for<[string, Step[], credit: number]>([
   ["a later upgrade", [refund, upgrade], -50],
   ["free time", [putOff, refund], -50],
   ["later free time", [refund, putOff], -50],
+  [
+    "free time and a void invoice",
+    [decline, putOff, onLastInvoice((s, each) => s.stripe.voidInvoice(each)), refund],
+    0,
+  ],
+  [
+    "free time and a credit note",
+    [putOff, onLastInvoice((s, each) => s.stripe.addCreditNote(each, { amount: 5000 })), refund],
+    0,
+  ],
 ])(
   "with %s, the next payment has the credit that the invoice has",
   { tags: ["slow"] },

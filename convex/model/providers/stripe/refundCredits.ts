@@ -61,22 +61,24 @@ export async function refundObstacleOf(
   const { ctx, stored, nowMs } = reader;
   const cycle = reader.cycleAt(meter.cycleStartMs);
   const all = await invoicesSince(ctx, stored._id, cycle.startMs);
-  const invoices = all.filter(
-    (each) => each.status !== "void" && invoicesOfCycle({ cycle, invoices: [each] }).length > 0,
-  );
+  const invoices = all.filter((each) => invoicesOfCycle({ cycle, invoices: [each] }).length > 0);
   const adjustments = (await recentItems(ctx, stored._id)).filter(
     (item) => item.source === "adjustment" && item.status !== "failed" && item.cycle >= cycle.name,
   );
   const isCredit = ({ amount, currency }: InvoiceItem): boolean =>
     Number(amount) < 0 && isReversal(adjustments, { amount: multiplyPrice(amount, -1), currency });
-  if (adjustments.some(isCredit) || invoices.some(({ isReturned }) => isReturned)) return "returned";
+  if (
+    adjustments.some(isCredit) ||
+    invoices.some(({ isReturned, credited }) => isReturned || Number(credited) > 0)
+  )
+    return "returned";
   const subscriptions =
     nowMs < cycle.endMs ? (await findStripeReadState(ctx, to.customerId))?.subscriptions : [];
   if ([...invoices, ...(subscriptions ?? [])].some(({ isDiscounted }) => isDiscounted)) return "discounted";
   if ((await subscriberChanges(reader, cycle)).some(({ subscriber }) => subscriber?.isOffCycle))
     return "uncomparable";
-  const unpaid = invoices.filter(({ status }) => status === "open" || status === "uncollectible");
-  if (unpaid.some(({ status, isSettled }) => isSettled || status === "uncollectible")) return "written_off";
+  const unpaid = invoices.filter(({ status }) => status !== "paid" && status !== "draft");
+  if (unpaid.some(({ status, isSettled }) => isSettled || status !== "open")) return "written_off";
   return unpaid.length > 0 ? "unpaid" : undefined;
 }
 

@@ -7,7 +7,6 @@ import { readUnusedFee } from "../../../../lib/providers/stripe/unused-fee";
 import { internal } from "../../../_generated/api";
 import { refuse } from "../../../lib/refuse";
 import { withAdvice } from "../../../../lib/shared/warning";
-import { checkInvoices } from "../../invoices/read";
 import { changeExclusively } from "../sales/attach";
 import { checkWithdrawable } from "./current";
 import type { endArgs, EndQuote, EndResult } from "./endQuote";
@@ -70,8 +69,6 @@ async function end(
     );
 
   await flushUsage(ctx, accountId, "The subscription cannot end");
-  if (await ctx.runMutation(steps.creditRefunds, { accountId, currency }))
-    await checkInvoices(ctx, accountId);
   await ctx.runMutation(steps.begin, { accountId, subscriptionId: id, actor: ctx.actor });
   await withdrawUnpaidChange(stripe, subscription);
   await cancelNow(stripe, id);

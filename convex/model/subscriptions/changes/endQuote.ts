@@ -9,8 +9,7 @@ import { defaultPlanKey, listPlans } from "../../catalog/plans";
 import { customerValidator } from "../../customers/view";
 import { hasYearOnStatements } from "../../customers/yearlyTerm";
 import { GateState } from "../../gate/state";
-import { comingCreditsOf, creditRefundsNow } from "../../invoices/refunds";
-import { readAccount } from "../../pricing/reader";
+import { comingCreditsOf } from "../../invoices/refunds";
 import { recentItems } from "../../providers/stripe/invoiceItems";
 import { writeAuditLog } from "../../records/auditLog";
 import { listFeaturesSentToStripe } from "../../stripe/eventNames";
@@ -71,7 +70,7 @@ export const quote = internalQuery({
     const proration = !isBilled
       ? null
       : estimateChange(state, shopper, { currency, monthlyAmount: "0", addOnsAmount: "0" }, nowMs);
-    const credits = await comingCreditsOf(state, state.cycle.name, currency);
+    const credits = await comingCreditsOf(state, state.cycle.name);
     return {
       subscriptionId,
       plan: (await hasYearOnStatements(ctx, account)) ? shopper.customer.plan : await defaultPlanKey(ctx),
@@ -102,14 +101,6 @@ async function billableJobIdsOf(
       if (billed.some(({ key }) => key === job.feature) && ids.push(job._id) === JOBS_MAX) break;
   return ids;
 }
-
-/** Returns whether it has requested a credit, which must reach Stripe before the final invoice. */
-export const creditRefunds = internalMutation({
-  args: { accountId: v.id("accounts"), currency: v.string() },
-  returns: v.boolean(),
-  handler: async (ctx, { accountId, currency }): Promise<boolean> =>
-    await creditRefundsNow(await readAccount(ctx, accountId, Date.now()), currency),
-});
 
 /** Records the request, unless the final invoice would miss an amount that its quote includes. */
 export const begin = internalMutation({

@@ -184,7 +184,7 @@ async function usageLinesOf(
 }
 
 async function refundLinesOf(state: GateState, cycle: Cycle, currency: string): Promise<PaymentLine[]> {
-  const credits = await comingCreditsOf(state, cycle.name, currency);
+  const credits = (await comingCreditsOf(state, cycle.name)).filter((each) => each.currency === currency);
   return credits.map(({ amount }) => ({ kind: "adjustment", description: "Refunded usage", amount }));
 }
 
