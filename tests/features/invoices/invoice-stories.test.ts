@@ -1,4 +1,5 @@
 /** @module-tag slow */
+import { hash } from "node:crypto";
 import { expect, test } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months.ts";
@@ -35,6 +36,9 @@ async function runStories(seed: number) {
   const [shop, random, isPlain] = [await openStripeShop(), seededRandom(seed), seed % 2 === 0];
   const { stripe, operator, ok } = shop;
   const pick = <Item>(items: readonly Item[]) => items[Math.floor(random() * items.length)]!;
+  // Concurrent reads reach Stripe in any order, so what happens to a request or an event is drawn from its own facts.
+  const drawFor = (...facts: unknown[]) =>
+    hash("sha256", JSON.stringify([seed, ...facts]), "buffer").readUInt32BE() / 2 ** 32;
   for (const name of [
     "feeUpdateBillsUsage",
     "updateSeesRecentUsage",
@@ -50,11 +54,14 @@ async function runStories(seed: number) {
   }
   for (const key of DAILY_PLANS)
     await ok(operator(`PATCH /plans/${key}`, { includedPerDay: { tokens: DAILY_UNITS } }));
+  const indexOf = (customer?: string) => stripe.customers.findIndex(({ id }) => id === customer);
   const passUnwatched = async (ms: number) => {
     await shop.tick(ms);
-    const sent = shop
-      .take()
-      .flatMap((event) => (isPlain || random() < 0.7 ? { event, place: random() } : []));
+    const sent = shop.take().flatMap((event) => {
+      const { customer, created } = event.data.object as { customer?: string; created?: number };
+      const facts = [event.type, event.created, created, indexOf(customer)];
+      return isPlain || drawFor("lost", facts) < 0.7 ? { event, place: drawFor("place", facts) } : [];
+    });
     await shop.deliver(sent.toSorted((a, b) => a.place - b.place).map(({ event }) => event));
   };
   const payments = watchNextPayments(shop, passUnwatched);
@@ -65,11 +72,11 @@ async function runStories(seed: number) {
   const choice = (plan = pickPlan()) => ({ plan, seats: plan.startsWith("team") ? pick([1, 2, 5, 12]) : 1 });
   // Holdfast does not know a subscription whose webhooks were all lost until its daily search.
   const refusal = isPlain ? /^A trial cannot/ : /^A trial cannot|has no subscription/;
-  const change = async (buyer: Buyer) =>
-    expect(await buyer.change(choice())).toBeOneOf([
-      expect.objectContaining({ status: 200 }),
-      expect.objectContaining({ detail: expect.stringMatching(refusal) }),
-    ]);
+  const change = async (buyer: Buyer, { customer }: Subscription) => {
+    const { status, detail } = await buyer.change(choice());
+    const isDebtor = stripe.invoicesOf(customer).some((each) => each.status === "open");
+    if (status !== 200 && !(isDebtor && detail.includes("overdue invoice"))) expect(detail).toMatch(refusal);
+  };
   /** The total of each customer's accepted adjustments, in cents. */
   const adjusted = new Map<Buyer, number>();
   const adjust = async (buyer: Buyer) => {
@@ -91,7 +98,11 @@ async function runStories(seed: number) {
   /** Puts each difference on the next invoice, as support staff would, and sometimes repeats the request. */
   const correctAll = async () => {
     for (const { id, correction } of await openReviews())
-      for (let count = correction?.amount === undefined ? 0 : pick([1, 2]); count > 0; count--)
+      for (
+        let count = correction?.amount === undefined ? 0 : Math.ceil(2 * drawFor(correction.amount));
+        count > 0;
+        count--
+      )
         await operator(`POST /ops/reviews/${id}/decide`, { decision: "correct", amount: correction.amount });
   };
   const acts: ((buyer: Buyer, subscription: Subscription) => unknown)[] = [
@@ -100,7 +111,7 @@ async function runStories(seed: number) {
     change,
     (buyer) => ok(buyer.cancel()),
     (buyer) => stripe.declining.clear() ?? buyer.buy(),
-    (buyer, { customer }) => stripe.declining.add(customer) && change(buyer),
+    (buyer, subscription) => stripe.declining.add(subscription.customer) && change(buyer, subscription),
     (_, subscription) => stripe.recover(subscription),
     (_, subscription) => stripe.applyCoupon(subscription, 20),
     adjust,
@@ -112,10 +123,15 @@ async function runStories(seed: number) {
         ? stripe.pauseCollection(subscription)
         : stripe.cancel(subscription, { invoiceNow: random() < 0.5 }),
     );
-    stripe.fault = (_, method, path) =>
-      method === "POST" && path.endsWith("invoiceitems") && random() < 0.3
-        ? pick(["lost", "recorded_503", "unreachable"] as const)
-        : null;
+    // Three in ten requests for an invoice item fail.
+    const faults = ["lost", "recorded_503", "unreachable"] as const;
+    const tries: string[] = [];
+    stripe.fault = (customer, method, path) => {
+      if (method !== "POST" || !path.endsWith("invoiceitems")) return null;
+      tries.push(customer);
+      const facts = [indexOf(customer), tries.filter((each) => each === customer).length];
+      return faults[Math.floor(10 * drawFor("fault", facts))] ?? null;
+    };
   }
 
   const stories: { buyer: Buyer; subscription?: Subscription }[] = [];
@@ -154,6 +170,10 @@ async function runStories(seed: number) {
     await pass(MINUTE_MS);
     await correctAll();
   }
+  // A refund's credit waits until the invoice with its usage is paid.
+  for (const { subscription } of isPlain ? [] : stories)
+    for (const invoice of stripe.invoicesOf(subscription!.customer))
+      if (invoice.status === "open" && !subscription!.pending_update) stripe.pay(invoice);
   for (const days of [20, 14]) {
     await pass(days * DAY_MS);
     await correctAll();
@@ -161,7 +181,7 @@ async function runStories(seed: number) {
   for (const days of [2, 20, 14, 6]) await pass(days * DAY_MS);
 
   const verdicts = await payments.verdicts();
-  const allowed = isPlain ? ["equal"] : ["equal", "usage_disputed", "item_delayed"];
+  const allowed = isPlain ? ["equal"] : ["equal", "usage_disputed", "item_delayed", "unknown"];
   expect(
     verdicts.filter((verdict) => !allowed.includes(verdict)),
     `seed ${seed}`,

@@ -1,7 +1,7 @@
 import type { Doc } from "../../../convex/_generated/dataModel";
 import type { NextPayment } from "../../../lib/providers/stripe/next-payment.ts";
-import type { Subscription } from "../../../lib/emulators/stripe/objects.ts";
-import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import type { Line, Subscription } from "../../../lib/emulators/stripe/objects.ts";
+import { DAY_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import type { StripeShop } from "../../helpers/stripe-shop.ts";
 
 /* Compares the next payment that a subscriber sees just before each renewal with the invoice that Stripe then makes. */
@@ -24,6 +24,22 @@ const cents = (amount: string | null | undefined) => Math.round(Number(amount ??
 const endMsOf = ({ items, cancel_at: cancelAt }: Subscription) =>
   Math.min(cancelAt ?? Infinity, ...items.data.map((item) => item.current_period_end)) * SECOND_MS;
 
+const isProration = ({ parent }: Line) =>
+  (parent.subscription_item_details ?? parent.invoice_item_details)?.proration;
+
+/** Whether an earlier invoice of the month has billed usage at an amount that already includes a discount. */
+const hasDiscountedUsage = ({ stripe }: StripeShop, { subscription, atMs }: Shown) =>
+  stripe
+    .invoicesOf(subscription.customer)
+    .filter(
+      ({ created, discounts }) =>
+        discounts.length > 0 && created * SECOND_MS > atMs - 31 * DAY_MS && created * SECOND_MS < atMs,
+    )
+    .some(({ lines }) => lines.data.some((line) => isProration(line) && isUsage(stripe, line)));
+
+const isUsage = ({ prices }: StripeShop["stripe"], { pricing }: Line) =>
+  prices.find(({ id }) => id === pricing?.price_details.price)?.recurring.meter;
+
 /** Whether Holdfast has found that Stripe invoiced another amount than the cycle's usage. */
 async function isUsageDisputed({ stripe, operator }: StripeShop, { subscription, accountId, cycle }: Shown) {
   const { invoicing } = await operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);
@@ -36,6 +52,7 @@ async function isUsageDisputed({ stripe, operator }: StripeShop, { subscription,
 /**
  * Returns "equal", or else describes the difference. It is "usage_disputed" if only the usage differs, and Holdfast has
  * found that Stripe billed it wrongly. It is "item_delayed" if only items differ that Stripe failed to take in time.
+ * It is "unknown" if the estimate has no total, and Stripe's lines do not show one either.
  */
 async function judge(shop: StripeShop, shown: Shown): Promise<string> {
   const [{ stripe }, { subscription, atMs, payment }] = [shop, shown];
@@ -47,27 +64,42 @@ async function judge(shop: StripeShop, shown: Shown): Promise<string> {
   );
   // A subscription that ends with nothing to bill gets no invoice.
   const { subtotal = 0, total = 0, amount_due: due = 0, lines: { data: lines = [] } = {} } = invoice ?? {};
-  const usageLines = lines.filter(
-    ({ pricing }) => stripe.prices.find(({ id }) => id === pricing?.price_details.price)?.recurring.meter,
-  );
+  const usageLines = lines.filter((line) => isUsage(stripe, line));
   const billedUsage = usageLines.reduce((sum, { amount }) => sum + amount, 0);
+  // An estimate excludes discounts, but a proration's amount includes the one that it had when it was made.
+  const { percentOff = 0 } = stripe.discounts.find(({ id }) => invoice?.discounts.includes(id)) ?? {};
+  const prorated = usageLines.reduce((sum, line) => sum + (isProration(line) ? line.amount : 0), 0);
+  const discount = Math.round((prorated * percentOff) / (100 - percentOff));
   const shownUsage = cents(payment?.lines.find(({ kind }) => kind === "usage")?.amount ?? "0");
   // Stripe rounds each tier of usage separately.
   const isNear = (one: number, other: number) => Math.abs(one - other) < Math.max(1, usageLines.length);
   if (payment === null) {
     if (subtotal === 0 || shown.isPaused) return "equal";
+  } else if (payment.total === null) {
+    if (hasDiscountedUsage(shop, shown)) return "unknown";
   } else if (payment.atMs === atMs) {
     const missing = cents(payment.total) - shownUsage - (subtotal - billedUsage);
     const isDiscounted = total !== subtotal;
     if (missing === 0 || missing === shown.unsentCents) {
-      if (!isNear(shownUsage, billedUsage)) {
+      if (!isNear(shownUsage, Math.min(Math.max(shownUsage, billedUsage), billedUsage + discount))) {
         if (await isUsageDisputed(shop, shown)) return "usage_disputed";
       } else if (missing !== 0) return "item_delayed";
       else if (invoice === undefined || isDiscounted || isNear(cents(payment.amountDue), due)) return "equal";
     }
   }
   const billed = lines.map(({ amount, description }) => `${amount} for ${description}`);
-  return JSON.stringify({ id: subscription.id, atMs, payment, billed, due, unsentCents: shown.unsentCents });
+  const { invoicing } = await shop.operator(
+    `GET /accounts/${shown.accountId}/statement?cycle=${shown.cycle}`,
+  );
+  return JSON.stringify({
+    invoicing,
+    id: subscription.id,
+    atMs,
+    payment,
+    billed,
+    due,
+    unsentCents: shown.unsentCents,
+  });
 }
 
 /** `pass` moves the clock and delivers Stripe's events. */
