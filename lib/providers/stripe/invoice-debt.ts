@@ -25,6 +25,7 @@ export interface DebtFacts {
   readonly counts: boolean;
   readonly hasUsage: boolean;
   readonly hasNeverPaid: boolean;
+  readonly isOverdue: boolean;
   /** When an operator last cleared the customer's debt. */
   readonly clearedAtMs: number;
 }
@@ -36,7 +37,7 @@ export function decideInvoiceDebt(facts: DebtFacts, nowMs: number): InvoiceDebt 
   if (!invoice.isUnpaid || !counts) return {};
   if (stored?.debtSinceMs !== undefined) return { debtSinceMs: stored.debtSinceMs };
   // A debit in progress is no debt, unless an earlier payment has failed.
-  if (invoice.isBeingPaid && invoice.subscription?.status !== "past_due") return {};
+  if (invoice.isBeingPaid && !(facts.isOverdue && invoice.subscription?.status === "past_due")) return {};
   // No event tells that the due date of an older invoice has passed, so that can be read days later.
   return { debtSinceMs: stored?.isBeingPaid ? nowMs : (invoice.dueAtMs ?? nowMs) };
 }
@@ -49,6 +50,6 @@ function isForgiven({ invoice, stored, hasUsage, hasNeverPaid, clearedAtMs }: De
   // Version 0.11.0 forgave every uncollectible invoice, unless it kept its subscription past due.
   if (stored?.status === "uncollectible" && stored.subscriptionId === undefined)
     return !(latestOf && subscription?.status === "past_due");
-  // A declined trial lost its plan at once, so its fee bought nothing.
+  // By default a declined trial loses its plan at once, so its fee has bought nothing.
   return hasNeverPaid && !hasUsage && subscription?.hadTrial === true && subscription.endedAtMs !== undefined;
 }

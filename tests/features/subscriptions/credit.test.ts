@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { addToDraft } from "../../../lib/emulators/stripe/manual-invoices.ts";
 import { updateSubscription } from "../../../lib/emulators/stripe/subscriptions.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openCreditShop } from "./credit.ts";
@@ -233,4 +234,40 @@ test("the stop reaches customer.updated and the dashboard by time alone", async 
   for (const only of ["blocked", "overdue"])
     expect(await listed(only)).toMatchObject([{ status: "stopped" }]);
   expect(await sent()).toEqual([true, false]);
+});
+
+test.each([
+  ["pro", 1000],
+  ["year", 3000],
+])(
+  "with rollover, a stopped debtor on %s has %i units after two months without usage",
+  async (plan, units) => {
+    const { acme, ok, operator, stripe, subscribe, failRenewal, days, report } = await openCreditShop();
+    await ok(operator(`PATCH /plans/${plan}`, { rollover: { tokens: 12 } }));
+    const subscription = await subscribe(plan);
+    await days(1);
+    await acme.use(1100);
+    await report();
+    for (let month = 0; month < 2; month += 1) await failRenewal(subscription);
+    stripe.declining.clear();
+    await days(31.1);
+    expect(await acme.own("GET /usage")).toMatchObject({ freeUnits: units });
+  },
+);
+
+test("a paid year is not withheld for a one-off item, nor after its debt is paid while Stripe cannot be read", async () => {
+  const { stripe, subscribe, days, served } = await openCreditShop();
+  const subscription = await subscribe("year");
+  stripe.declining.add(subscription.customer);
+  await days(31.01);
+  const draft = subscription.latest_invoice!;
+  addToDraft(stripe, draft.id, () =>
+    stripe.addInvoiceItem(subscription.customer, { amount: 200, currency: "usd" }),
+  );
+  for (const each of [0.05, 15]) await days(each);
+  expect([draft.total, await served()]).toEqual([200, "included"]);
+  stripe.fault = () => "403";
+  stripe.pay(draft);
+  await days(0);
+  expect(await served()).toBe("overage");
 });

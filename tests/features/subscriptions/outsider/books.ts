@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { StripeEmulator } from "../../../../lib/emulators/stripe/emulator.ts";
+import { subscriptionOf } from "../../../../lib/emulators/stripe/invoices.ts";
 import type { Invoice, Line, Price, Subscription } from "../../../../lib/emulators/stripe/objects.ts";
 import { periodAt } from "../../../../lib/emulators/stripe/periods.ts";
 
@@ -56,7 +57,8 @@ export class Books {
   readonly forgiven = new Set<Invoice>();
   private readonly shown = new Set<string>();
   private readonly periods: Period[] = [];
-  private packUnits = 0;
+  private readonly stopsBillingAt = new Map<Subscription, number>();
+  packUnits = 0;
   /** The units that packs have left, even if they have paid for everything since their purchase. */
   private surePackUnits = 0;
   private readonly uses: { key: string; units: number; period: Period }[] = [];
@@ -85,6 +87,13 @@ export class Books {
 
   /** Notes what the customer has in Stripe now. */
   observe(): void {
+    for (const invoice of this.stripe.invoices) {
+      const owner = subscriptionOf(invoice);
+      const isStopped =
+        invoice.internal.isGivenUp && owner?.status === this.stripe.failedPayments?.subscription;
+      if (isStopped && owner?.status.match(/canceled|paused/) && !this.stopsBillingAt.has(owner))
+        this.stopsBillingAt.set(owner, this.stripe.now());
+    }
     const { subscription } = this;
     const fees = subscription?.items.data.filter(({ price }) => !isUsage(price)) ?? [];
     const isTrialing = subscription?.status === "trialing";
@@ -201,8 +210,9 @@ export class Books {
         invoiced,
         Math.max(0, period.served - period.fewest),
       );
-      // Stripe bills no usage of a subscription that it has canceled or paused for a debt.
-      if (this.stripe.failedPayments && period.subscription?.status.match(/canceled|paused/)) return 0;
+      // Stripe bills no more usage of a subscription once it has canceled or paused it for a debt.
+      const endsAt = this.stopsBillingAt.get(period.subscription!) ?? Infinity;
+      if (end > endsAt - 60) return 0;
       return Math.max(0, period.served - period.refunded - invoiced - mostOf(period));
     });
     const kept = this.linesOn(this.stripe.invoices.filter(({ status }) => status !== "void"));

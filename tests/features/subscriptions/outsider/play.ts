@@ -141,6 +141,7 @@ class Player {
     standing.judge({
       hasPlan: (await customer.own("GET /entitlements")).flags.paid === true,
       hasOverage: (await refusalOf(10_000_000)) === undefined,
+      hasUnits: (await refusalOf(books.packUnits + 1)) === undefined,
       isRefused: (await refusalOf(1)) === "payment_overdue",
       canBuy: packs[0].unavailable === null,
     });

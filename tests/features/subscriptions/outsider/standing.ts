@@ -13,6 +13,8 @@ const PAYMENT_MIN = 50;
 export interface Service {
   readonly hasPlan: boolean;
   readonly hasOverage: boolean;
+  /** More units are served than the packs have. */
+  readonly hasUnits: boolean;
   /** One unit is refused for a debt. */
   readonly isRefused: boolean;
   readonly canBuy: boolean;
@@ -110,7 +112,7 @@ export class Standing {
     for (const times of this.debtTimes.values()) times.heardAt = Math.min(times.heardAt, this.stripe.now());
   }
 
-  judge({ hasPlan, hasOverage, isRefused, canBuy }: Service): void {
+  judge({ hasPlan, hasOverage, hasUnits, isRefused, canBuy }: Service): void {
     const { live, stripe } = this;
     if (live === undefined) assert.ok(!isRefused && !hasPlan, "served: the free plan, and only that");
     if (this.hasPlan) assert.ok(hasPlan, "served: a plan whose fee is settled, or waits for a debit");
@@ -124,7 +126,7 @@ export class Standing {
     const isClearing = (each: Invoice) =>
       this.isDebiting(each) && (!this.debts.includes(each) || stripe.now() < stopsAt + DEBIT_WAIT);
     const fees = this.presentFeesOf(live);
-    if (hasPlan && !this.invoicesOf(live).some(isClearing))
+    if ((hasPlan || hasUnits) && !this.hasEndedUnpaidYear(live) && !this.invoicesOf(live).some(isClearing))
       this.servedMonths.set(monthOf(live, stripe.now()).start, fees);
     const unpaid = [...this.servedMonths.values()].filter((some) =>
       some.some((each) => this.debts.includes(each)),

@@ -23,6 +23,12 @@ test.each<[string, Partial<DebtFacts["invoice"]>, Partial<DebtFacts>, object]>([
   ],
   ["a first debit", { isBeingPaid: true }, {}, NONE],
   ["a debit of a past due subscription", { isBeingPaid: true, ...of("past_due") }, {}, DEBT],
+  [
+    "the same after the debt was settled",
+    { isBeingPaid: true, ...of("past_due") },
+    { isOverdue: false },
+    NONE,
+  ],
   ["a due date that was read late", { dueAtMs: 80 }, {}, { debtSinceMs: 80 }],
   [
     "a debit that fails after the due date",
@@ -47,7 +53,14 @@ test.each<[string, Partial<DebtFacts["invoice"]>, Partial<DebtFacts>, object]>([
   ["the fee of a trial that has not ended", of("past_due", { hadTrial: true }), { hasNeverPaid: true }, DEBT],
 ])("the debt of %s", (_, fields, facts, expected) => {
   const invoice = { isUnpaid: true, finalizedAtMs: 50, ...of("active"), ...fields };
-  const usual = { stored: null, counts: true, hasUsage: false, hasNeverPaid: false, clearedAtMs: 0 };
+  const usual = {
+    stored: null,
+    counts: true,
+    hasUsage: false,
+    hasNeverPaid: false,
+    isOverdue: true,
+    clearedAtMs: 0,
+  };
   expect(decideInvoiceDebt({ invoice, ...usual, ...facts }, NOW)).toEqual(expected);
 });
 
