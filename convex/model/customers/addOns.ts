@@ -59,7 +59,7 @@ export function refuseWithoutNextPlan(): never {
 export function refuseDuringTrial(): never {
   return refuse(
     "customer_conflict",
-    "A customer cannot have add-ons during a trial. Add them once it has ended",
+    "A customer cannot get add-ons during a trial or free time. Add them once it has ended",
   );
 }
 

@@ -62,7 +62,7 @@ export function decideRefundCredit(
     // An unpaid invoice can still be voided, and then there is nothing to return.
     return obstacle === "unpaid" ? { kind: "wait" } : { kind: "credit", draft };
   // A draft's lines can still change, and so can an open cycle.
-  if (draft !== undefined || nowMs < endMs) return { kind: "wait" };
+  if (draft !== undefined || (nowMs < endMs && !isCreditable)) return { kind: "wait" };
   return {
     kind: comparison.status === "differs" || comparison.status === "not_checked" ? "review" : "settled",
   };

@@ -224,3 +224,39 @@ test.for<[string, Step[], credit: number]>([
     expect([Number(shown), (invoiced?.amount ?? 0) / 100]).toEqual([credit, credit]);
   },
 );
+
+test.for<[string, Step]>([
+  [
+    "ended now",
+    (s) => s.service("POST /customers/acme/subscription/end", { subscriptionId: s.subscription.id }),
+  ],
+  ["canceled", async (s) => (await s.acme.cancel()) && (await s.renew())],
+])(
+  "free time that is %s has no invoice for a credit, so none is shown and a review opens",
+  async ([how, end]) => {
+    const s = await open();
+    for (const step of [putOff, refund]) await step(s);
+    const { quote } = await s.service("POST /customers/acme/subscription/end", { dryRun: true });
+    expect(quote.pendingItems).toBe("0.00");
+    if (how === "canceled") {
+      await s.acme.cancel();
+      expect((await s.service("GET /customers/acme/payments")).nextPayment.total).toBe("0.00");
+    }
+    await end(s);
+    await s.pass(how === "canceled" ? 9 * DAY_MS : 0);
+    expect(await s.kinds()).toEqual(["late_usage"]);
+  },
+);
+
+test("the next payment keeps a credit while its cycle ends within free time", async () => {
+  const s = await open();
+  s.stripe.setTrialEnd(s.subscription, s.subscription.items.data[0]!.current_period_end + 30 * 86_400);
+  await s.pass(DAY_MS);
+  await s.refund();
+  const totals = [];
+  for (const days of [0, 30, 6]) {
+    await s.pass(days * DAY_MS);
+    totals.push((await s.service("GET /customers/acme/payments")).nextPayment.total);
+  }
+  expect(totals).toEqual(["-30.00", "-30.00", "-30.00"]);
+});

@@ -70,7 +70,8 @@ export const quote = internalQuery({
     const proration = !isBilled
       ? null
       : estimateChange(state, shopper, { currency, monthlyAmount: "0", addOnsAmount: "0" }, nowMs);
-    const credits = await comingCreditsOf(state, state.cycle.name);
+    // Without usage to bill, Stripe makes no last invoice that could take a credit.
+    const credits = isBilled ? await comingCreditsOf(state, state.cycle.name) : [];
     return {
       subscriptionId,
       plan: (await hasYearOnStatements(ctx, account)) ? shopper.customer.plan : await defaultPlanKey(ctx),

@@ -147,7 +147,12 @@ async function estimateInvoice(state: GateState, found: PricedSubscription): Pro
     return { kind: "fee" as const, description, quantity, untilMs, amount };
   });
   const usage = await usageLinesOf(state, found);
-  const refunds = await refundLinesOf(state, state.cycle, currency);
+  const isFinal = atMs === subscription.cancelAtMs;
+  // In free time, an ended cycle's credit waits for a renewal that has not come. A cancellation then makes no invoice.
+  const freeCycles = isFinal ? [] : [state.cycleAt(state.cycle.startMs - 1), state.cycle];
+  const refunds: PaymentLine[] = [];
+  for (const cycle of chargesNothing(subscription) ? freeCycles : [state.cycle])
+    refunds.push(...(await refundLinesOf(state, cycle, currency)));
   const adjustments = (await recentItems(ctx, stored._id))
     .filter((item) => isAwaited(item) && item.subscriptionId === subscription.id && !item.invoiceId)
     .toReversed()
@@ -163,7 +168,7 @@ async function estimateInvoice(state: GateState, found: PricedSubscription): Pro
     atMs,
     currency,
     lines: [...fees, ...usage, ...refunds, ...adjustments],
-    isFinal: atMs === subscription.cancelAtMs,
+    isFinal,
     excludes,
   };
 }
