@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -48,7 +48,7 @@ describe("a failOpen job over its limit is refused", () => {
   let env: NodeJS.ProcessEnv;
   beforeAll(async () => {
     cpSync(installed, cwd, { recursive: true });
-    for (const name of ["jest", "vitest", "undici-v6", "undici-v7"]) symlinkDependency(cwd, name);
+    for (const name of ["vitest", "undici-v6", "undici-v7"]) symlinkDependency(cwd, name);
     const holdfast = await startHoldfast();
     await new Holdfast(holdfast).customers.upsert("acme", { limits: { tokens: 10 } });
     env = {
@@ -63,12 +63,15 @@ describe("a failOpen job over its limit is refused", () => {
 
   const inRunner = `${ENFORCED_LIMIT} test("limit", check);`;
   const beside = (undici: string) => `import "${undici}"; ${ENFORCED_LIMIT} await check();`;
+  // Jest is not a dependency, because each first start would install its 300 packages.
+  const hasJest = Boolean(process.env["CI"]) || spawnSync("jest", ["--version"]).status === 0;
+  test.skipIf(!hasJest)("in Jest", async () => {
+    writeFileSync(join(cwd, "limit.test.js"), inRunner);
+    const options = { cwd, env: { ...env, NODE_OPTIONS: "--experimental-vm-modules" } };
+    await expect(exec("jest", ["--transform={}", "--no-cache"], options)).resolves.toBeDefined();
+  });
+
   test.each([
-    [
-      "in Jest",
-      inRunner,
-      "--experimental-vm-modules node_modules/jest/bin/jest.js --transform={} --no-cache",
-    ],
     ["in Vitest's vmThreads", inRunner, "node_modules/vitest/vitest.mjs run --globals --pool=vmThreads"],
     ["beside undici 6", beside("undici-v6"), "limit.test.js"],
     ["beside undici 7", beside("undici-v7"), "limit.test.js"],
