@@ -1,4 +1,3 @@
-import { feeKeyOfPlan } from "../../../lib/providers/stripe/plan-prices";
 import {
   type Difference,
   differences,
@@ -14,7 +13,13 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
 import { quantityFeatures } from "./features";
-import { endsVersion, findVersionWithFee, type GivenUnits, versionsGivenUnits } from "./keptTerms";
+import {
+  endsVersion,
+  findReturnedVersion,
+  followsPlan,
+  type GivenUnits,
+  versionsGivenUnits,
+} from "./keptTerms";
 import { type LatestEdit, latestEditOf } from "./latestEdit";
 import {
   checkImmediateEdit,
@@ -125,10 +130,10 @@ async function harmsCustomers(
     mustWait(before, { before, after }, quantities);
   if (isWorse(edit.before, edit.after) || given.some(({ before, terms }) => isWorse(before, terms)))
     return true;
-  // A return to an earlier fee reaches the subscribers that kept it.
-  const returned =
-    endsVersion(row, edit.after) && (await findVersionWithFee(ctx, row, feeKeyOfPlan(edit.after)));
-  if (returned && isWorse(withKeptTerms(edit.after, returned, 1), edit.after)) return true;
+  // A return to an earlier version reaches the subscribers that kept its units.
+  const returned = endsVersion(row, edit.after) && (await findReturnedVersion(ctx, row, edit.after));
+  if (returned && !followsPlan(returned, row) && isWorse(withKeptTerms(edit.after, returned, 1), edit.after))
+    return true;
   return await someVersionInForce(
     ctx,
     row,

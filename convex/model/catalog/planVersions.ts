@@ -1,14 +1,19 @@
 import { type Infer, v } from "convex/values";
-import { limitsValidator, pickFields, storedFieldValidators } from "../../../lib/rules/pricing/fields";
-import { withKeptTerms } from "../../../lib/rules/pricing/kept-terms";
+import {
+  limitsValidator,
+  pickFields,
+  type PlanTerms,
+  storedFieldValidators,
+} from "../../../lib/rules/pricing/fields";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { boughtVersionOf, keptVersionsOf, listedVersionOf } from "./keptTerms";
+import { boughtVersionOf, keptVersionsOf, listedVersionOf, termsOfVersion } from "./keptTerms";
 import { customersOf, CUSTOMERS_READ_MAX } from "./pendingEdits";
 
 const SHOWN_FIELDS = [
   "currency",
   "fee",
+  "prices",
   "included",
   "includedPerSeat",
   "includedPerDay",
@@ -36,9 +41,10 @@ export async function planVersionsOf(ctx: Pick<QueryCtx, "db">, plan: Doc<"plans
   const bought = customers.slice(0, CUSTOMERS_READ_MAX).map((account) => boughtVersionOf(account, plan));
   const listed = listedVersionOf(plan);
   const kept = (await keptVersionsOf(ctx, plan)).map(
-    (row) => [row.version, withKeptTerms(plan, row, 1)] as const,
+    (row) =>
+      [row.version, { ...termsOfVersion(plan, row, 1), prices: row.paidPrices ?? row.prices }] as const,
   );
-  const versions = [...new Map([...kept, [listed, plan]])].map(([version, terms]) => ({
+  const versions = [...new Map<number, PlanTerms>([...kept, [listed, plan]])].map(([version, terms]) => ({
     version,
     isListed: version === listed,
     ...pickFields(SHOWN_FIELDS, terms),

@@ -1,9 +1,7 @@
-import { feeKeyOfPlan } from "../../../lib/providers/stripe/plan-prices";
-import { withKeptTerms } from "../../../lib/rules/pricing/kept-terms";
 import type { PlanChoice, PlanEdit } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
-import { findKeptVersion, FIRST_VERSION, keptHistoryOf } from "../catalog/keptTerms";
+import { findKeptVersion, FIRST_VERSION, keptHistoryOf, termsOfVersion } from "../catalog/keptTerms";
 import type { AccountReader } from "./reader";
 
 /** Shows a plan or an add-on to a subscriber as the version that it bought. The rule is in lib/rules/pricing/kept-terms.ts. */
@@ -23,10 +21,10 @@ export async function planAsBought(
   const kept = await reader.once(`kept ${plan.key} ${version}`, () =>
     findKeptVersion(reader.ctx, plan, version),
   );
-  return kept ? withKeptTerms(plan, kept, choice.seats) : plan;
+  return kept ? termsOfVersion(plan, kept, choice.seats) : plan;
 }
 
-/** Returns the plan's edits with the terms of the bought version, wherever the plan had gone on to another fee. */
+/** Returns the plan's edits with the terms of the bought version, wherever the plan had gone on to another version. */
 export async function editsAsBought(
   reader: AccountReader,
   plan: Doc<"plans">,
@@ -40,7 +38,6 @@ export async function editsAsBought(
   );
   return edits.map((edit) => {
     const kept = rows.find(({ priceRevision = 0 }) => priceRevision < (edit.terms.priceRevision ?? 0));
-    const isListed = kept === undefined || kept.feeKey === feeKeyOfPlan(edit.terms);
-    return isListed ? edit : { ...edit, terms: withKeptTerms(edit.terms, kept, choice.seats) };
+    return kept ? { ...edit, terms: termsOfVersion(edit.terms, kept, choice.seats) } : edit;
   });
 }

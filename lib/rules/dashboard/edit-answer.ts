@@ -9,7 +9,7 @@ import { lossesOf } from "../pricing/edit-time.ts";
 import { raisesFee } from "../pricing/effects.ts";
 import { isYearly } from "../pricing/fees.ts";
 import { FIELDS, type PlanTerms } from "../pricing/fields.ts";
-import { isOfUnits } from "../pricing/kept-terms.ts";
+import { isOfUnits, repricedFeatures } from "../pricing/kept-terms.ts";
 import {
   describeChange,
   describeChanges,
@@ -324,10 +324,18 @@ function moveAdvice(edit: AnsweredEdit, outcomes: readonly Outcome[]): string[] 
   const paying = movable.filter(({ isTrial }) => !isTrial);
   const trials = movable.reduce((sum, { isTrial, count }) => sum + (isTrial ? count : 0), 0);
   const versions = new Map(paying.map(({ paid }) => [paid?.version, { ...listed, ...paid }]));
-  const choices = [...versions].map(
-    ([version, terms]) =>
-      `--version ${version} for ${describeKept({ field: "fee", key: "" }, terms, unitOf)}`,
-  );
+  const choices = [...versions].map(([version, terms]) => {
+    // Versions can share a fee, so name the prices that tell them apart.
+    const others = [...versions.values()].filter(
+      (other) => !raisesFee({ before: other, after: terms }) && !raisesFee({ before: terms, after: other }),
+    );
+    const repriced = new Set(others.flatMap((other) => repricedFeatures(terms, other)));
+    const parts = [
+      { field: "fee", key: "" } as const,
+      ...[...repriced].map((feature) => ({ field: "prices", key: feature }) as const),
+    ];
+    return `--version ${version} for ${listOf(parts.flatMap((part) => describeKept(part, terms, unitOf) ?? []))}`;
+  });
   const goal = paying.some(({ move }) => move) ? " to the listed prices instead" : "";
   return [
     paying.length > 0 && `To move them${goal}: holdfast stripe-sync --move-subscribers --plan ${key}`,

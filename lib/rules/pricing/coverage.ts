@@ -12,12 +12,32 @@ export interface Covered {
   readonly included?: Units;
   readonly includedPerSeat?: Units;
   readonly includedPerDay?: Units;
+  readonly rollover?: Units;
   readonly maxOverage?: Units;
   readonly prices?: Readonly<Record<string, PriceRule>> | null;
   readonly keptFree?: Limits;
 }
 
 const CYCLE_DAYS_MAX = 31;
+
+/** How a customer uses a cycle: on how many days, and whether it has saved all that can roll over. */
+export interface UsagePattern {
+  readonly days: number;
+  readonly hasSaved: boolean;
+}
+
+const EVERY_DAY: UsagePattern = { days: CYCLE_DAYS_MAX, hasSaved: false };
+
+/** Returns the patterns in which plans must be compared. 33 units a day are more than 1,000 a cycle in only some. */
+export function usagePatternsOf(plans: readonly Covered[], feature: string): UsagePattern[] {
+  const has = (field: "includedPerDay" | "rollover"): boolean =>
+    plans.some((plan) => getOwnProperty(plan[field], feature));
+  const patterns = Array.from({ length: has("includedPerDay") ? CYCLE_DAYS_MAX : 1 }, (_, index) => ({
+    days: CYCLE_DAYS_MAX - index,
+    hasSaved: false,
+  }));
+  return has("rollover") ? patterns.flatMap((each) => [each, { ...each, hasSaved: true }]) : patterns;
+}
 
 export const hasPrice = ({ prices }: Covered, feature: string): boolean =>
   getOwnProperty(prices, feature) !== undefined;
@@ -26,12 +46,17 @@ export const isBilled = ({ prices }: Pick<Covered, "prices">, feature: string): 
   !isZeroPrice(getOwnProperty(prices, feature) ?? "0");
 
 /** The most included units that a cycle can give. */
-export function includedUnitsOf(plan: Covered, feature: string, seats: number): number {
+export function includedUnitsOf(
+  plan: Covered,
+  feature: string,
+  seats: number,
+  { days, hasSaved }: UsagePattern = EVERY_DAY,
+): number {
   const unitsIn = (units: Units | undefined): number => getOwnProperty(units, feature) ?? 0;
+  const cycles = 1 + (hasSaved ? unitsIn(plan.rollover) : 0);
   return (
-    unitsIn(plan.included) +
-    unitsIn(plan.includedPerSeat) * seats +
-    unitsIn(plan.includedPerDay) * CYCLE_DAYS_MAX
+    (unitsIn(plan.included) + unitsIn(plan.includedPerSeat) * seats) * cycles +
+    unitsIn(plan.includedPerDay) * days
   );
 }
 
@@ -69,13 +94,19 @@ export function overageOf(plan: Covered, feature: string): "free" | "billed" | "
 }
 
 /** The units that a cycle gives without billing them. Infinity is unlimited. */
-export function freeUnitsOf(plan: Covered, feature: string, seats: number): number {
+export function freeUnitsOf(
+  plan: Covered,
+  feature: string,
+  seats: number,
+  pattern: UsagePattern = EVERY_DAY,
+): number {
   const overageUnits =
     overageOf(plan, feature) === "free" ? (planMaxOverageOf(plan, feature) ?? Infinity) : 0;
-  return Math.min(
-    planLimitOf(plan, feature) ?? Infinity,
-    includedUnitsOf(plan, feature, seats) + overageUnits,
-  );
+  const limit = planLimitOf(plan, feature) ?? Infinity;
+  const units = includedUnitsOf(plan, feature, seats, { ...pattern, hasSaved: false });
+  // Rolled units raise the limit.
+  const rolledUnits = limit === 0 ? 0 : includedUnitsOf(plan, feature, seats, pattern) - units;
+  return Math.min(limit, units + overageUnits) + rolledUnits;
 }
 
 /** The features that a plan names in its limits, units or prices. */

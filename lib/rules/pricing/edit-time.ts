@@ -1,6 +1,14 @@
 import { getOwnProperty } from "../../shared/own-value.ts";
 import { isFreePlan } from "../billing/prices.ts";
-import { featuresOf, freeUnitsOf, includedUnitsOf, isBilled, keptFreeOf } from "./coverage.ts";
+import {
+  featuresOf,
+  freeUnitsOf,
+  hasPrice,
+  includedUnitsOf,
+  isBilled,
+  keptFreeOf,
+  usagePatternsOf,
+} from "./coverage.ts";
 import {
   applyChanges,
   applyEdit,
@@ -49,7 +57,7 @@ export function lossesOf(before: PlanTerms, after: PlanTerms, quantities: readon
 
 /**
  * Whether an edit must wait: it makes a fee, a price or units worse, or it gives units to a customer that still waits for
- * the higher fee that they come with.
+ * the higher fee that they come with, or it cannot be mixed with the terms that a customer still has.
  */
 export function mustWait(terms: PlanTerms, edit: TermsEdit, quantities: readonly string[]): boolean {
   const after = applyAtOnce(terms, edit, 1);
@@ -57,12 +65,29 @@ export function mustWait(terms: PlanTerms, edit: TermsEdit, quantities: readonly
   const canWait = (change: Difference): boolean =>
     SEAT_EXTREMES.some((seats) => !isControl(change, terms, edit.after, seats));
   if (lossesOf(terms, after, quantities).some(canWait)) return true;
+  if (isOutsideBoth(after, terms, edit.after)) return true;
   return (
     raisesFee({ before: after, after: edit.after }) &&
     differences(terms, after).some(
       (change) => FIELDS[change.field].role === "units" && offers(terms, change.key) && canWait(change),
     )
   );
+}
+
+/** Whether a mixture includes more units than both versions, or loses its overage before it gets the listed units. */
+function isOutsideBoth(mixed: PlanTerms, own: PlanTerms, listed: PlanTerms): boolean {
+  const all = [mixed, own, listed];
+  return [...new Set(all.flatMap(featuresOf))].some((feature) => {
+    const losesOverage = isBilled(own, feature) && !hasPrice(mixed, feature);
+    return usagePatternsOf(all, feature).some((pattern) =>
+      SEAT_EXTREMES.some((seats) => {
+        const [units = 0, ownUnits = 0, listedUnits = 0] = all.map((each) =>
+          includedUnitsOf(each, feature, seats, pattern),
+        );
+        return units > Math.max(ownUnits, listedUnits) || (losesOverage && units < listedUnits);
+      }),
+    );
+  });
 }
 
 /** Returns `terms` with every value that an edit changes. */

@@ -1,4 +1,4 @@
-import { isZeroPrice, type Price, priceKey } from "../billing/prices.ts";
+import { isHigherPrice, isZeroPrice, type Price, priceKey } from "../billing/prices.ts";
 import type { LineKey } from "../ledger/lines.ts";
 import { getOwnProperty } from "../../shared/own-value.ts";
 import { isSameValue } from "../../shared/same-value.ts";
@@ -106,7 +106,7 @@ export function linePrice(
   let repriced: Price | null = null;
   let isFirstPriced = false;
   let staysFree = false;
-  for (const [index, { revision = 0, isDeferred, freeBefore, terms }] of edits.entries()) {
+  for (const [index, { revision = 0, isDeferred, freeBefore, onlyLowers, terms }] of edits.entries()) {
     if (revision <= baseRevision) continue;
     const isAfterUsage = isDeferred === true || revision > priceRevision;
     // Remember that this edit gave the feature its first price, even if the edit never applied to this customer.
@@ -121,11 +121,19 @@ export function linePrice(
     if (isSamePrice(edited, findFeaturePrice(previous, feature))) continue;
     if (!isAfterUsage) price = edited;
     // An edit that removes the price does not affect earlier usage.
-    else if (edited !== null) [repriced, staysFree] = [edited, isFirstPriced];
+    else if (edited !== null)
+      [repriced, staysFree] = [onlyLowers ? lowerOf(repriced ?? price, edited) : edited, isFirstPriced];
   }
   if (repriced === null) return { price, isFree: price === null && isUnlisted };
   const wasFree = price === null || isZeroPrice(price.rule);
   return { price: wasFree && staysFree ? { ...repriced, rule: "0" } : repriced, isFree: false };
+}
+
+/** Returns `edited`, unless some usage would cost more than at `own`. Usage without a price has cost nothing. */
+function lowerOf(own: Price | null, edited: Price): Price {
+  if (own === null) return { ...edited, rule: "0" };
+  const isHigher = isHigherPrice(edited.rule, own.currency === edited.currency ? own.rule : "0");
+  return isHigher ? own : edited;
 }
 
 const isEmpty = (prices: object = {}): boolean => Object.keys(prices).length === 0;

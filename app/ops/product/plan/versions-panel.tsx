@@ -16,7 +16,7 @@ import { type Column, Table } from "../../../components/ui/table.tsx";
 import { toast } from "../../../components/ui/toast.tsx";
 import { useLastDefined } from "../../../components/ui/use-last-defined.ts";
 import { EffectList } from "../effect-list.tsx";
-import { boughtTexts, lines, planFeeText } from "../plan-terms.tsx";
+import { boughtTexts, lines, planFeeText, priceTexts } from "../plan-terms.tsx";
 
 type Version = PlanVersions["versions"][number];
 type Subscriber = PriceMovePage["subscribers"][number];
@@ -72,7 +72,7 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
     <Panel
       id="versions"
       title="Versions"
-      about="A Stripe subscriber keeps its fee, and the units that it bought, until you move it."
+      about="A Stripe subscriber keeps its fee, its prices and the units that it bought, until you move it."
       docs="change-your-prices"
     >
       <Table
@@ -95,7 +95,11 @@ function versionColumns(
   const { isAddOn } = plan;
   return [
     { name: "Version", cell: ({ version, isListed }) => `Version ${version}${isListed ? " (listed)" : ""}` },
-    { name: "Fee", cell: (each) => planFeeText({ ...each, isAddOn }) },
+    {
+      name: "Prices",
+      cell: (each) =>
+        lines([planFeeText({ ...each, isAddOn }), ...priceTexts({ ...each, fee: undefined }, unitOf)]),
+    },
     {
       name: "Units",
       cell: (each) =>

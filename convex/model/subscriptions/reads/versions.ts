@@ -1,17 +1,20 @@
 import { feeKeyOf, feeKeyOfPlan } from "../../../../lib/providers/stripe/plan-prices";
-import type { PricedItem } from "../../../../lib/providers/stripe/price-facts";
+import { type PricedItem, subscriberPricesOf } from "../../../../lib/providers/stripe/price-facts";
 import { itemsAt, type SubscribedState } from "../../../../lib/providers/stripe/subscriptions";
 import { countOf } from "../../../../lib/rules/pricing/add-ons";
+import { repricedFeatures } from "../../../../lib/rules/pricing/kept-terms";
+import { paidTermsOf } from "../../../../lib/rules/pricing/subscriber";
 import { must } from "../../../../lib/shared/assert";
 import { getOwnProperty } from "../../../../lib/shared/own-value";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
-import { findKeptVersion, findVersionWithFee, FIRST_VERSION, listedVersionOf } from "../../catalog/keptTerms";
+import { earlierVersionsOf, FIRST_VERSION, listedVersionOf } from "../../catalog/keptTerms";
 import { findLocalPlan } from "../../catalog/plans";
+import { listFeaturesSentToStripe } from "../../stripe/eventNames";
 import { findPricedItems } from "../../stripe/prices";
 
 /**
- * Returns the version of a subscription's plan and of each add-on: the one whose fee it pays. With any other fee, it
+ * Returns the version of a subscription's plan and of each add-on: the one whose fee and prices it pays. With any other fee, it
  * keeps the version that it had, or gets the listed one. A subscription from 0.10.0 or earlier has none stored, until it
  * changes its plan or leaves a first version.
  */
@@ -42,7 +45,10 @@ export async function boughtVersions(
   return isOlder && Object.values(versions).every((each) => each === FIRST_VERSION) ? undefined : versions;
 }
 
-/** Finds the version whose fee a subscription's items charge, and prefers `held`. A fee that was never listed has none. */
+/**
+ * Finds the version whose fee a subscription's items charge. Of several, it prefers one with their usage prices, then
+ * `held`, and then the newest. A fee that was never listed has none.
+ */
 async function findPaidVersion(
   ctx: MutationCtx,
   plan: Doc<"plans">,
@@ -55,9 +61,12 @@ async function findPaidVersion(
   // A quantity of 1 costs the same, whether or not the fee is per seat. An add-on's quantity is its count.
   const kinds = (fee?.quantity ?? 0) > 1 && !plan.isAddOn ? [true] : [false, true];
   const keys = fee ? kinds.map((perSeat) => feeKeyOf(fee, perSeat)) : [""];
-  const kept = held === undefined || held === plan.version ? null : await findKeptVersion(ctx, plan, held);
-  if (kept && keys.includes(kept.feeKey)) return held;
-  if (keys.includes(feeKeyOfPlan(plan))) return plan.version;
-  const found = await Promise.all(keys.map((key) => findVersionWithFee(ctx, plan, key)));
-  return found.find(Boolean)?.version;
+  const listed = { ...plan, version: listedVersionOf(plan), feeKey: feeKeyOfPlan(plan) };
+  const candidates = [listed, ...(await earlierVersionsOf(ctx, plan))]
+    .filter(({ feeKey }) => keys.includes(feeKey))
+    .toSorted((a, b) => Number(b.version === held) - Number(a.version === held));
+  if (candidates.length <= 1) return candidates[0]?.version;
+  const features = await listFeaturesSentToStripe(ctx);
+  const paid = paidTermsOf(subscriberPricesOf(items, items[0]?.currency ?? "", plan, features));
+  return (candidates.find((each) => repricedFeatures(paid, each).length === 0) ?? candidates[0])?.version;
 }

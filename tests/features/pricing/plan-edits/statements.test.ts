@@ -168,3 +168,59 @@ test("a customer's own included units add to those per seat, with a warning of t
   ]);
   expect(await team.includes()).toBe(1300);
 });
+
+test.each<[string, object, string]>([
+  ["a higher price", price("0.10"), "20.00"],
+  ["a higher price that a correction replaces", { ...price("0.08"), correct: true }, "20.00"],
+  ["a lower price", price("0.02"), "8.00"],
+  ["a higher price for now", { ...price("0.10"), effective: "now" }, "40.00"],
+])(
+  "after a plan has lost its price, %s leaves earlier usage at the right total",
+  async (_title, last, total) => {
+    const { onStatements, edit } = await openSeller();
+    const acme = await onStatements("metered");
+    await acme.spend(400);
+    const mistakes = "correct" in last ? [price("0.80")] : [];
+    for (const each of [included(1000), price(null), ...mistakes, last]) await edit("metered", each);
+    expect(await acme.total()).toBe(total);
+  },
+);
+
+test("usage after a price has returned pays that price", async () => {
+  const { onStatements, edit } = await openSeller();
+  const acme = await onStatements("metered");
+  await acme.spend(400);
+  for (const each of [included(1000), price(null)]) await edit("metered", each);
+  const { effects } = await edit("metered", price("0.10"));
+  await acme.spend(1100);
+  expect([effects[2].message, await acme.total()]).toEqual([
+    "1 customer on statements gets it now.",
+    "30.00",
+  ]);
+});
+
+test("a price that falls for a returned customer does not raise its earlier usage", async () => {
+  const { onStatements, edit } = await openSeller();
+  const acme = await onStatements("metered");
+  await acme.spend(400);
+  await edit("metered", price("0.50"));
+  for (const plan of ["free", "metered"]) await acme.put({ plan });
+  await edit("metered", price("0.14"));
+  expect(await acme.total()).toBe("20.00");
+});
+
+test("more daily units wait beside the monthly ones that they replace", async () => {
+  const { onStatements, edit } = await openSeller();
+  const acme = await onStatements("flat");
+  await edit("flat", { ...included(null), includedPerDay: { tokens: 33 } });
+  await edit("flat", { includedPerDay: { tokens: 40 } });
+  expect(await acme.room()).toBe(2000);
+});
+
+test("a price is not removed before the units that replace it arrive", async () => {
+  const { onStatements, edit } = await openSeller();
+  const acme = await onStatements("starter");
+  await edit("starter", { ...fee("30"), ...included(5000) });
+  await edit("starter", price(null));
+  expect(await acme.room()).toBeNull();
+});

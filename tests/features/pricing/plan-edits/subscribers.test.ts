@@ -4,6 +4,7 @@ import { ReadSet } from "../../../../lib/local-convex/read-set.ts";
 import { fee, included, limit, openSeller, price, STARTER } from "./seller.ts";
 
 const ALL = { subscribers: "all" };
+const daily = (tokens: number) => ({ ...included(null), includedPerDay: { tokens } });
 
 test.each<[string, object[], number, number]>([
   ["a higher fee, and then more units", [fee("200"), included(20_000)], 20_000, 970],
@@ -34,6 +35,27 @@ test.each<[string, object[], number, number]>([
     20,
   ],
   ["a return to its fee", [fee("200"), included(3000), fee("20")], 3000, 20],
+  ["fewer units at a lower price", [{ ...included(200), ...price("0.01") }], 1000, 20],
+  ["a lower price, and then fewer units", [price("0.01"), included(200)], 1000, 20],
+  [
+    "fewer units at a higher price, and then a lower one",
+    [{ ...included(200), ...price("0.10") }, price("0.01")],
+    1000,
+    20,
+  ],
+  [
+    "a return to its fee, with fewer units at a lower price",
+    [fee("30"), { ...fee("20"), ...included(200), ...price("0.01") }],
+    1000,
+    20,
+  ],
+  [
+    "a free limit in place of its units and price",
+    [{ ...included(null), ...price(null), ...limit(2000) }],
+    1000,
+    20,
+  ],
+  ["a lower fee with few daily units", [{ ...fee("10"), ...daily(33) }], 1000, 20],
 ])("after %s, a subscriber's usage costs the same in each cycle", async (_title, edits, units, total) => {
   const { subscriber, edit, renew } = await openSeller();
   const acme = await subscriber("starter");
@@ -42,6 +64,51 @@ test.each<[string, object[], number, number]>([
   const first = await renew();
   await acme.spend(units);
   expect([first, await renew()]).toEqual([[total], [total]]);
+});
+
+test.each<[string, object[], number]>([
+  ["a higher price", [{ ...included(200), ...price("0.10") }], 200],
+  ["a lower price that is typed back", [price("0.005"), price("0.05"), included(200)], 200],
+  [
+    "a lower price that is corrected",
+    [price("0.005"), { ...price("0.05"), correct: true }, included(200)],
+    200,
+  ],
+  ["a lower price, for all versions", [price("0.01"), { ...included(200), ...ALL }], 200],
+  ["a higher price, and then a smaller cut", [{ ...included(200), ...price("0.10") }, included(500)], 500],
+])("beside %s, a cut reaches a subscriber at its next cycle", async (_title, edits, units) => {
+  const { subscriber, edit, renew } = await openSeller();
+  const acme = await subscriber("starter");
+  for (const each of edits) await edit("starter", each);
+  const first = await acme.includes();
+  await renew();
+  expect([first, await acme.includes()]).toEqual([1000, units]);
+});
+
+test.each<[string, object, object[], number]>([
+  ["a lower price", price("0.01"), [], 28],
+  ["a lower price, which the plan then lowers again", price("0.01"), [price("0.005")], 28],
+  ["a lower price, after which another feature gets one", price("0.01"), [{ prices: { images: "1" } }], 28],
+  ["no price", { ...price(null), ...limit(1000) }, [], 20],
+])("a move to %s brings the fewer units that came with it", async (_title, change, later, total) => {
+  const { subscriber, edit, move, renew } = await openSeller();
+  const acme = await subscriber("starter");
+  await edit("starter", { ...included(200), ...change });
+  await move("starter");
+  for (const each of later) await edit("starter", each);
+  await renew();
+  await acme.spend(1000);
+  expect([await acme.includes(), await renew()]).toEqual([200, [total]]);
+});
+
+test("a Checkout that was opened before a price fell buys the old units", async () => {
+  const { customer, edit, stripe } = await openSeller();
+  const acme = await customer("acme", async ({ checkout }) => {
+    const { id } = await checkout({ plan: "starter" });
+    await edit("starter", { ...included(200), ...price("0.01") });
+    stripe.complete(id);
+  });
+  expect(await acme.includes()).toBe(1000);
 });
 
 const images = (units: number) => ({ included: { images: units } });
@@ -66,6 +133,42 @@ test.each<[string, string, object[], string, number | null]>([
     "the units for all versions beside a rise",
     "flat",
     [{ ...fee("200"), ...included(3000), ...ALL }],
+    "tokens",
+    3000,
+  ],
+  ["daily units that cover its own", "flat", [{ ...fee("10"), ...daily(3000) }], "tokens", 3000],
+  [
+    "no rollover from a plan with fewer units",
+    "flat",
+    [{ ...fee("10"), ...included(400), rollover: { tokens: 1 } }],
+    "tokens",
+    2000,
+  ],
+  [
+    "a rollover from a plan with as many units",
+    "flat",
+    [{ ...fee("10"), rollover: { tokens: 1 } }],
+    "tokens",
+    4000,
+  ],
+  [
+    "its units beside a first price with fewer",
+    "flat",
+    [{ ...included(200), ...price("0.05") }],
+    "tokens",
+    2000,
+  ],
+  [
+    "its free limit, and no daily units beside it",
+    "capped",
+    [{ ...daily(33), ...price("0.05"), ...limit(null) }],
+    "tokens",
+    1000,
+  ],
+  [
+    "daily units in place of a lower free limit",
+    "capped",
+    [{ ...daily(3000), ...price("0.05"), ...limit(null) }],
     "tokens",
     3000,
   ],
