@@ -16,6 +16,10 @@ const OPTIONS = {
   },
   plan: { type: "string", help: "sync and move only this plan" },
   version: { type: "integer", minimum: 1, help: "move only the subscribers of this version of --plan" },
+  confirm: {
+    type: "string",
+    help: "move only to the prices that a dry run showed; the dry run prints the value",
+  },
   ...SERVER_OPTIONS,
 } as const;
 
@@ -31,6 +35,9 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
   const { plan: only, version } = options;
   if (version !== undefined && (only === undefined || !options["move-subscribers"]))
     throw usageError("--version needs --move-subscribers and --plan");
+  if (options.confirm !== undefined && !options["move-subscribers"])
+    throw usageError("--confirm needs --move-subscribers");
+  const previewIds = new Map(options.confirm?.split(",").map((each) => each.split("=") as [string, string]));
   const client = createApiClient({ url: serverUrl(options), connections: 1, timeoutMs: 60_000 });
   try {
     const { plans }: { plans: { key: string; isAddOn?: true }[] } = await callOrThrow(client, {
@@ -52,6 +59,12 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
           "  Subscribers keep an add-on's price. To change it, replace the price of their item in Stripe.",
         );
     }
+    const unseen = options.confirm === undefined ? undefined : sold.find((key) => !previewIds.get(key));
+    if (unseen !== undefined)
+      throw usageError(
+        `--confirm does not name the plan "${unseen}", so nobody was moved; repeat the dry run`,
+      );
+    const notes = new Set<string>();
     // Move subscribers only after every plan is synced, because a scheduled downgrade needs another plan's prices.
     for (const key of options["move-subscribers"] ? sold : []) {
       console.log(`subscribers of ${key}`);
@@ -61,8 +74,10 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
           method: "POST",
           token,
           path: `/plans/${key}/move-subscribers`,
-          body: { dryRun, version, cursor },
+          body: { dryRun, version, cursor, previewId: previewIds.get(key) },
         });
+        if (dryRun) previewIds.set(key, page.previewId);
+        if (page.note) notes.add(page.note);
         for (const { externalId, status, changes, addedPriceIds, replacesMove, reason } of page.subscribers) {
           if (addedPriceIds)
             console.log(`  added to ${JSON.stringify(externalId)}: ${addedPriceIds.join(", ")}`);
@@ -85,7 +100,12 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
       );
     }
     if (plans.length === 0) console.log("There are no plans. Create them with holdfast push.");
+    for (const note of notes) console.log(note);
     if (dryRun) console.log("Dry run: nothing was changed.");
+    if (dryRun && previewIds.size > 0) {
+      const value = [...previewIds].map((each) => each.join("=")).join(",");
+      console.log(`To move to exactly these prices, replace --dry-run with --confirm ${value}`);
+    }
     return 0;
   } finally {
     client.close();

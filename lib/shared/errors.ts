@@ -19,6 +19,7 @@ export type ContractCode =
   | "job_running"
   | "feature_in_use"
   | "plan_in_use"
+  | "plan_changed"
   | "link_blocked"
   | "too_many_requests"
   | "unavailable";

@@ -26,6 +26,7 @@ export const PROBLEMS = {
   not_running: { status: 409, title: "The job has already ended" },
   job_running: { status: 409, title: "The job has not been settled" },
   feature_in_use: { status: 409, title: "The feature is in use" },
+  plan_changed: { status: 409, title: "The plan has changed since the preview" },
   plan_in_use: { status: 409, title: "The plan has customers" },
   step_conflict: { status: 409, title: "Step out of sequence" },
   too_late: { status: 409, title: "The reminder is already due" },

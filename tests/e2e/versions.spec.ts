@@ -56,8 +56,13 @@ test("an operator sees who gets an edit, and moves one version", async ({ page }
     await expect(locateTableRows(page, "Versions")).toHaveCount(2);
     await press("Move version 1");
     await expect(dialog).toContainText("$20 → $30");
+    await expect(dialog).toContainText("portal has no Cancel button");
     await expectAccessible(page, "the move of a version");
     expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
+    await operator("/plans/pro", { prices: { tokens: "0.50" } }, "PATCH");
+    await press("Move");
+    await expect(dialog).toContainText("changed since the preview");
+    await operator("/plans/pro", { prices: { tokens: "0.05" } }, "PATCH");
     await press("Move");
     await expectNoDialog(page);
     await deliver(stack.url);

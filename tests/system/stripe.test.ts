@@ -73,6 +73,25 @@ test.each(sizeForRun(["--standalone"], ["--api-only", "--standalone"]))(
       status: 0,
       stdout: expect.not.stringContaining("acme"),
     });
+    const { stdout } = await sync(...move, "1");
+    expect(stdout).toContain("no Cancel button");
+    const confirmed = [
+      "--move-subscribers",
+      "--plan",
+      "max",
+      "--confirm",
+      /--confirm (\S+)/.exec(stdout)![1]!,
+    ];
+    await operator("/plans/max", { fee: { amount: "7770" } }, "PATCH");
+    expect(await sync(...confirmed)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("since the preview"),
+    });
+    await operator("/plans/max", { fee: { amount: "777" } }, "PATCH");
+    expect(await sync(...confirmed)).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining("1 scheduled"),
+    });
     expect(await sync(...move, "9")).toMatchObject({ status: 1 });
     expect(await sync("--version", "1")).toMatchObject({ status: 2 });
   },

@@ -82,6 +82,7 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
     case "job_running":
     case "feature_in_use":
     case "plan_in_use":
+    case "plan_changed":
     case "link_blocked":
     case "model_not_allowed":
       return problemResponse(error.refusedCode, sentence(error.message, "The request was refused"));

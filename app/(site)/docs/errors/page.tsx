@@ -38,6 +38,7 @@ const NEXT: Record<ProblemCode, string> = {
   job_running: "Settle the job, then refund it.",
   feature_in_use:
     "Remove the use that the detail names. A feature that has had usage, items or grants stays.",
+  plan_changed: "Run the dry run again, check its prices, and send its `previewId`.",
   plan_in_use: "Move the plan's customers to another plan, then delete it.",
   step_conflict: "Charge the step that follows the last acknowledged step.",
   too_late: "The reminder is already due or delivered and cannot be changed.",

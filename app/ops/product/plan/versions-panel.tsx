@@ -7,6 +7,7 @@ import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { PlanVersions } from "../../../../convex/model/catalog/planVersions.ts";
 import type { PriceMovePage } from "../../../../convex/model/subscriptions/changes/priceMoves.ts";
 import type { UnitName } from "../../../../lib/rules/dashboard/price-sentence.ts";
+import { PORTAL_NOTE } from "../../../../lib/rules/subscriptions/price-move.ts";
 import { useFeatureUnit } from "../../../components/billing/use-features.ts";
 import { ActionButton } from "../../../components/forms/action-button.tsx";
 import { FormDialog } from "../../../components/forms/form-dialog.tsx";
@@ -21,10 +22,11 @@ import { boughtTexts, lines, planFeeText, priceTexts } from "../plan-terms.tsx";
 type Version = PlanVersions["versions"][number];
 type Subscriber = PriceMovePage["subscribers"][number];
 
-/** A version, and the first of its subscribers that a dry run would move. */
-interface PreviewedMove {
+/** The subscribers of a version that a move changes. A dry run has only the first of them. */
+interface Move {
   readonly version: number;
-  readonly sample: readonly Subscriber[];
+  readonly previewId: string;
+  readonly subscribers: readonly Subscriber[];
 }
 
 /** Lists the versions that subscribers have. It renders nothing for a plan without subscribers. */
@@ -34,32 +36,33 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
   const movePage = useAction(api.billing.stripeSync.movePage);
   const sync = useAction(api.billing.stripeSync.run);
   const unitOf = useFeatureUnit();
-  const [previewed, setPreviewed] = useState<PreviewedMove>();
+  const [previewed, setPreviewed] = useState<Move>();
   if (isExact && versions.every(({ subscribers }) => subscribers === 0)) return null;
 
   /** A dry run stops at the first page with a change, because each subscriber takes several requests to Stripe. */
-  async function move(version: number, dryRun: boolean): Promise<Subscriber[]> {
-    const moved: Subscriber[] = [];
-    let cursor: string | null = null;
+  async function move(version: number, confirmedId?: string): Promise<Move> {
+    const dryRun = confirmedId === undefined;
+    const subscribers: Subscriber[] = [];
+    let page: PriceMovePage | undefined;
     do {
-      const page: PriceMovePage = await movePage({ key, version, cursor, dryRun });
-      moved.push(
+      page = await movePage({ key, version, cursor: page?.cursor ?? null, dryRun, previewId: confirmedId });
+      subscribers.push(
         ...page.subscribers.filter(({ status, replacesMove }) => status !== "current" || replacesMove),
       );
-      cursor = dryRun && moved.length > 0 ? null : page.cursor;
-    } while (cursor !== null);
-    return moved;
+      if (dryRun && subscribers.length > 0) break;
+    } while (page.cursor !== null);
+    return { version, previewId: page.previewId, subscribers };
   }
 
   async function preview(version: number): Promise<void> {
-    const sample = await move(version, true);
-    if (sample.length > 0) setPreviewed({ version, sample });
+    const found = await move(version);
+    if (found.subscribers.length > 0) setPreviewed(found);
     else toast.done("These subscribers already pay the listed prices");
   }
 
-  async function submit(version: number): Promise<string | null> {
+  async function submit({ version, previewId }: Move): Promise<string | null> {
     await sync({ key, dryRun: false });
-    const moved = await move(version, false);
+    const { subscribers: moved } = await move(version, previewId);
     const skipped = moved.filter(({ status }) => status === "skipped");
     const done = `${formatCount(moved.length - skipped.length, "subscriber")} will renew at the listed prices`;
     if (skipped[0] !== undefined)
@@ -127,25 +130,26 @@ function versionColumns(
 }
 
 function MoveDialog(props: {
-  previewed: PreviewedMove | undefined;
+  previewed: Move | undefined;
   onClose: () => void;
-  submit: (version: number) => Promise<string | null>;
+  submit: (previewed: Move) => Promise<string | null>;
 }): ReactNode {
-  const { version = 0, sample = [] } = useLastDefined(props.previewed) ?? {};
-  const changes = [...new Set(sample.flatMap((each) => each.changes ?? []))];
+  const shown = useLastDefined(props.previewed) ?? { version: 0, previewId: "", subscribers: [] };
+  const changes = [...new Set(shown.subscribers.flatMap((each) => each.changes ?? []))];
   return (
     <FormDialog
-      title={`Move version ${version} to the listed prices?`}
+      title={`Move version ${shown.version} to the listed prices?`}
       submitLabel="Move"
       isOpen={props.previewed !== undefined}
       onClose={props.onClose}
-      submit={() => props.submit(version)}
+      submit={() => props.submit(shown)}
     >
       <EffectList effects={changes.map((message) => ({ code: "changes", message }))} />
       <p className="text-sm text-muted">
         Each subscriber moves when its paid period ends, and a newly priced feature is billed from this cycle.
         Trials are skipped. Keep this page open until the move has finished.
       </p>
+      <p className="text-sm text-muted">{PORTAL_NOTE}</p>
     </FormDialog>
   );
 }

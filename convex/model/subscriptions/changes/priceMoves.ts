@@ -6,6 +6,7 @@ import { describeChanges } from "../../../../lib/rules/dashboard/edit-text";
 import { hasSameAddOns } from "../../../../lib/rules/pricing/add-ons";
 import { feeMonthsOf } from "../../../../lib/rules/pricing/fees";
 import { paidTermsOf } from "../../../../lib/rules/pricing/subscriber";
+import { PORTAL_NOTE, previewIdOf } from "../../../../lib/rules/subscriptions/price-move";
 import { isFlatMove, type Item, type Renewal } from "../../../../lib/rules/subscriptions/renewal";
 import type { ContractError } from "../../../../lib/shared/errors";
 import { swapItems, itemUpdateParams } from "../../../../lib/providers/stripe/changes";
@@ -45,12 +46,23 @@ export const priceMovePageValidator = v.object({
     }),
   ),
   cursor: v.union(v.string(), v.null()),
+  previewId: v.string(),
+  note: v.optional(v.string()),
 });
 export type PriceMovePage = Infer<typeof priceMovePageValidator>;
 type Moved = PriceMovePage["subscribers"][number];
 
 /** A move to a plan without a fee per seat ends with one seat. */
 const seatsOn = (plan: LocalPlan, seats: number): number => (sellsSeats(plan) ? seats : 1);
+
+/** Throws `plan_changed` unless the plan still has the terms that a preview showed. */
+function checkPreviewed(key: string, listedId: string, previewId: string | undefined): void {
+  if (previewId !== undefined && previewId !== listedId)
+    refuse(
+      "plan_changed",
+      `The fee, prices or units of the plan "${key}" have changed since the preview, so no more subscribers were moved. Preview the move again`,
+    );
+}
 
 /** Makes a request's price move if it has `prices`, and otherwise its change of plan, seats or add-ons. */
 export function changePlanOrPrices(ctx: Ctx, request: ChangeRequest): Promise<SubscriptionChangeResult> {
@@ -83,6 +95,7 @@ async function changePrices(
       "invalid",
       "prices needs the customer's current plan, seats and addOns. Change those in a separate request",
     );
+  checkPreviewed(plan.key, previewIdOf(plan), request.previewId);
   const seats = seatsOn(plan, customer.seats);
   if (request.prices === "keep") await cancelMove(ctx, stripe, await readCurrentSubscription(stripe, buyer));
   else await moveOne(ctx, stripe, buyer, await subscriptionItemsOfPlan(stripe, buyer, plan, seats));
@@ -115,12 +128,17 @@ async function cancelMove(ctx: Ctx, stripe: Stripe, current: CurrentSubscription
 
 export async function moveSubscribersToNewPrices(
   ctx: Ctx,
-  { dryRun, ...page }: { key: string; version?: number; cursor: string | null; dryRun: boolean },
+  {
+    dryRun,
+    previewId: confirmedId,
+    ...page
+  }: { key: string; version?: number; cursor: string | null; dryRun: boolean; previewId?: string },
 ): Promise<PriceMovePage> {
-  const { externalIds, cursor } = await ctx.runQuery(
+  const { externalIds, cursor, previewId } = await ctx.runQuery(
     internal.model.subscriptions.sales.buyer.subscribers,
     page,
   );
+  checkPreviewed(page.key, previewId, confirmedId);
   const subscribers: PriceMovePage["subscribers"] = [];
   let items: Item[] | undefined;
   for (const externalId of externalIds) {
@@ -128,6 +146,8 @@ export async function moveSubscribersToNewPrices(
       await changeExclusively(ctx, { externalId, dryRun }, async (stripe, known) => {
         const buyer = await refreshBuyer(ctx, stripe, known, { externalId });
         if (buyer.currentPlan?.key !== page.key) return;
+        // The plan is read again for each subscriber, and a dry run must show what its ID names.
+        checkPreviewed(page.key, previewIdOf(buyer.currentPlan), dryRun ? previewId : confirmedId);
         items ??= await subscriptionItemsOfPlan(stripe, buyer, buyer.currentPlan, 1, dryRun);
         const changes = describeMove(buyer, buyer.currentPlan);
         subscribers.push({ ...(await moveOrSkip(ctx, stripe, buyer, items, dryRun)), changes });
@@ -138,7 +158,8 @@ export async function moveSubscribersToNewPrices(
       subscribers.push({ externalId, status: "skipped", reason: error.message });
     }
   }
-  return { subscribers, cursor };
+  const isScheduled = subscribers.some(({ status }) => status === "scheduled");
+  return { subscribers, cursor, previewId, ...(isScheduled && { note: PORTAL_NOTE }) };
 }
 
 /** Describes a subscriber's fee, prices and units before and after a move. Undefined if it has the listed ones. */

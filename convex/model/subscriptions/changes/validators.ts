@@ -19,6 +19,8 @@ export const changeArgs = {
   correctFee: v.optional(v.boolean()),
   maxCharge: v.optional(v.string()),
   prices: v.optional(v.union(v.literal("current"), v.literal("keep"))),
+  /** Names the terms that the dashboard showed for `prices: "current"`. */
+  previewId: v.optional(v.string()),
 };
 
 /** Null if only Stripe knows the amount. */

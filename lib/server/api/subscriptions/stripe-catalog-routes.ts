@@ -63,6 +63,8 @@ const movedPage = z.object({
     }),
   ),
   cursor: z.string().nullable().describe("Send it to continue. null after the last page"),
+  previewId: z.string().describe("Names the fee, prices and units that the plan lists now"),
+  note: z.string().optional().describe("Present if a move is scheduled: what that means for canceling"),
 });
 export type PriceMoveResultPage = z.output<typeof movedPage>;
 
@@ -97,11 +99,18 @@ export const stripeCatalogRoutes: readonly Route[] = [
       dryRun: z.boolean().default(false).describe("Return the result, but change nothing"),
       version: z.int().min(1).optional().describe("Moves only the subscribers of this version of the plan"),
       cursor: pageQuery.shape.cursor,
+      previewId: z
+        .string()
+        .max(64)
+        .optional()
+        .describe(
+          "From the dry run. Send it with every page, so that nobody is moved to terms that it did not show",
+        ),
     }),
     responses: {
       200: { description: "Up to five subscribers. Each moves at the end of its period", schema: movedPage },
     },
-    problems: ["not_found"],
+    problems: ["not_found", "plan_changed"],
     repeatAdvice: "It is safe to retry.",
     handle: async ({ params: { key = "" }, body: { cursor = null, ...body }, backend }) =>
       jsonResponse(await backend.action(stripeSync.movePage, { ...body, key, cursor })),
