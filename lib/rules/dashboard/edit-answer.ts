@@ -8,7 +8,7 @@ import { type Difference, differences } from "../pricing/edit.ts";
 import { lossesOf } from "../pricing/edit-time.ts";
 import { raisesFee } from "../pricing/effects.ts";
 import { isYearly } from "../pricing/fees.ts";
-import { FIELDS, type PlanTerms } from "../pricing/fields.ts";
+import { decidesCoverage, FIELDS, type PlanTerms } from "../pricing/fields.ts";
 import { isOfUnits, repricedFeatures } from "../pricing/kept-terms.ts";
 import {
   describeChange,
@@ -228,7 +228,7 @@ export function lossEffect(count: number, isExact: boolean, change: string): Eff
 /** Names the units that become free because the edit removes what billed or stopped them. */
 function giftEffects({ before, after, quantities, unitOf }: AnsweredEdit): Effect[] {
   const removed = differences(before, after).filter(
-    (change) => change.after === undefined && /^(?:prices|maxOverage|included)/.test(change.field),
+    (change) => change.after === undefined && change.field !== "limits" && decidesCoverage(change.field),
   );
   return [...new Set(removed.map(({ key }) => key))].flatMap((key) => {
     const [was, is] = [freeUnitsOf(before, key, 1), freeUnitsOf(after, key, 1)];

@@ -37,7 +37,7 @@ export function describeField({ field, key = "" }: Part): string {
 
 /** Whether a field's numbers are amounts of a feature. Those of `rollover` are cycles. */
 export const isAmountField = (field: string): boolean =>
-  /^(?:limits|included|maxOverage|lowBalance)/.test(field);
+  Object.hasOwn(FIELDS, field) && FIELDS[field as FieldName].amount !== undefined;
 
 /** Writes a text that has amounts: in whole units as the API's `message`, and as screens show them in `summary`. */
 export function withAmounts(unitOf: UnitName, write: (unitOf: UnitName) => string, advice?: string): Text {

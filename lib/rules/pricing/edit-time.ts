@@ -121,9 +121,7 @@ function withoutGifts(mixed: PlanTerms, own: PlanTerms, listed: PlanTerms, seats
     const mostUnits = Math.max(freeIn(own), freeIn(listed), includedUnitsOf(terms, feature, seats));
     if (freeIn(terms) <= mostUnits) return terms;
     const source = isBilled(own, feature) ? listed : own;
-    const bounded = withFeatureOf(terms, source, feature, ({ field }) =>
-      /^(?:limits|maxOverage)$/.test(field),
-    );
+    const bounded = withFeatureOf(terms, source, feature, ({ field }) => FIELDS[field].amount === "ceiling");
     // Without included units, an unlimited feature would have no end.
     return freeIn(bounded) <= mostUnits
       ? bounded
