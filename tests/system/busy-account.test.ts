@@ -301,6 +301,38 @@ test.each(["the rollup", "jobs", "sign-ups"] as const)(
   },
 );
 
+test(
+  "a plan and a kind's rate are saved while the plan's customers are written",
+  { timeout: 180_000 },
+  async () => {
+    await onConvex(async ({ model, operator, service, beside }) => {
+      const image = (units: number) => ({ feature: "tokens", units });
+      await operator("PUT /price-list", { plans: { pro: planAt("0.05") }, kinds: { image: image(1) } });
+      const ids: string[] = [];
+      while (ids.length < 30)
+        ids.push((await service(`PUT /customers/c${ids.length}`, { plan: "pro" })).customer.accountId);
+      const flagged = (flag: string) => planAt("0.05", { flags: { [flag]: true } });
+      const requests = [
+        ["PATCH /plans/pro", { flags: { sso: true } }],
+        ["PUT /plans/pro", flagged("audit")],
+        ["PUT /kinds/image", image(2)],
+        ["PUT /price-list", { plans: { pro: flagged("export") }, kinds: { image: image(3) } }],
+      ] as const;
+      // A read from Stripe writes its subscriber's account. A save reads the first customer, to see that there is one.
+      const write = (index: number) =>
+        patchRow(model.engine.engine, ids[1 + (index % 29)]!, { name: `${model.nowMs()}` }).then(() => true);
+      for (const [line, body] of requests) {
+        const { result } = await beside(100, write, () => operator(line, body));
+        const answers: { effects: object[] }[] = result?.changes ?? [result];
+        for (const answer of answers)
+          expect
+            .soft(answer?.effects, line)
+            .toContainEqual(expect.objectContaining({ customers: expect.toBeOneOf([30, 31]) }));
+      }
+    });
+  },
+);
+
 test("a correction gives a plan its first fee beside sign-ups", { timeout: 180_000 }, async () => {
   await onConvex(async (world) => {
     const { operator, service, beside } = world;

@@ -31,7 +31,7 @@ export async function showingWarnings<Result>(
   const seen = [...onScreen].flatMap(({ warnings }) => warnings);
   const result = await send();
   // A dry run saves nothing. If the screen does not list its warnings, the real request returns them again.
-  if (args["dryRun"] === true) return result;
+  if (args["dryRun"] === true || args["effects"] === "only") return result;
   const { warnings = [] } = (result ?? {}) as { readonly warnings?: readonly ApiWarning[] };
   // Messages are not compared, because a prorated amount in one changes by the second.
   for (const { code, feature, ...text } of warnings)

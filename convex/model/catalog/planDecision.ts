@@ -45,6 +45,8 @@ export interface PlanDecision extends MergedPlan {
   readonly correctsFee: boolean;
   /** The earlier versions whose stored units change. */
   readonly given: readonly GivenUnits[];
+  /** The request was sent with `subscribers: "all"`. */
+  readonly isForAllVersions: boolean;
   readonly isDeferred: boolean;
   /** The request left the time to Holdfast, so the controls of an edit that waits apply at once. */
   readonly isDefaultTime: boolean;
@@ -64,11 +66,20 @@ export async function decidePlanEdit(
     refuse("not_found", `"correct" needs an existing plan, and there is no ${JSON.stringify(key)}`);
   const latest = correct && row !== null ? await latestEditOf(ctx, row) : undefined;
   const base = latest?.base ?? row;
-  const { plan, isStated } = await mergePlanRequest(ctx, base, request);
+  const { plan, isStated, isOmitted } = await mergePlanRequest(ctx, base, request);
   await checkPlan(ctx, row, plan);
 
   const isDefaultTime = effective === undefined && !correctsFee && latest?.earlier !== null;
-  const merged = { row, plan, isStated, latest, correctsFee, isDefaultTime };
+  const merged = {
+    row,
+    plan,
+    isStated,
+    isOmitted,
+    latest,
+    correctsFee,
+    isDefaultTime,
+    isForAllVersions: subscribers === "all",
+  };
   if (row === null || base === null) {
     await checkYearlyPlan(ctx, null, plan, true);
     return { ...merged, given: [], isDeferred: false };

@@ -3,7 +3,7 @@ import { literals } from "convex-helpers/validators";
 import { type ObjectType, v } from "convex/values";
 import { unstatedGifts, keptLimits, withPlanDefaults } from "../../../lib/rules/catalog/plan-defaults";
 import { featuresOf, hasIncluded } from "../../../lib/rules/pricing/coverage";
-import type { Difference } from "../../../lib/rules/pricing/edit";
+import { type Difference, differences } from "../../../lib/rules/pricing/edit";
 import {
   type Fee,
   feeValidator,
@@ -29,7 +29,7 @@ import { omittedFeatureError, withCapFeatures } from "./omittedFeature";
 import type { LocalPlan } from "./plans";
 import { checkPricing } from "./pricing";
 
-/** Merges a request for a plan with the stored plan. No later step looks at the request's fields. */
+/** Merges a request for a plan with the stored plan. Later steps read only its options, and ask `MergedPlan` about its terms. */
 
 /** In a `PUT`, an omitted field keeps its stored value. */
 export const planArgs = {
@@ -68,6 +68,8 @@ export interface MergedPlan {
   readonly plan: LocalPlan;
   /** Whether the request names a value, or clears its whole field. */
   readonly isStated: (value: Pick<Difference, "field" | "key"> & Partial<Difference>) => boolean;
+  /** Whether the request is a price list that leaves a value out, and so clears it. */
+  readonly isOmitted: (value: Pick<Difference, "path">) => boolean;
 }
 
 /** `base` is the stored plan, or for a correction the plan before its latest edit. Throws `invalid`. */
@@ -81,8 +83,10 @@ export async function mergePlanRequest(
   checkKeyAndName(change);
   await checkPricing(ctx, change);
   const isStated: MergedPlan["isStated"] = (value) => states(request, value);
+  const named = new Set(differences({}, changedFields(FIELD_NAMES, null, change)).map(({ path }) => path));
+  const isOmitted: MergedPlan["isOmitted"] = ({ path }) => request.form === "file" && !named.has(path);
   const requested = await changedPlan(ctx, base, change);
-  if (requested.isAddOn) return { plan: { ...requested, keptFree: {} }, isStated };
+  if (requested.isAddOn) return { plan: { ...requested, keptFree: {} }, isStated, isOmitted };
 
   const metered = await featuresBilledByMeter(ctx, featuresOf({ ...requested, prices: base?.prices }));
   const plan = withPlanDefaults(base, requested, isStated, metered);
@@ -99,7 +103,7 @@ export async function mergePlanRequest(
       ),
     );
   }
-  return { plan, isStated };
+  return { plan, isStated, isOmitted };
 }
 
 function states(

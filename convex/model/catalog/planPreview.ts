@@ -8,7 +8,7 @@ import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { isFeeCollectedByStripe } from "../../lib/subscribers";
-import { CUSTOMERS_READ_MAX, customersOf, retainedPlanVersions, retainedPlanVersionOf } from "./pendingEdits";
+import { type CustomersRead, retainedPlanVersions, retainedPlanVersionOf } from "./pendingEdits";
 
 export const planPreviewValidator = v.object({
   customers: v.number(),
@@ -34,11 +34,10 @@ interface PreviewedEdit {
 export async function previewEdit(
   ctx: Pick<QueryCtx, "db">,
   { before, after, isDeferred, correctedFromMs }: PreviewedEdit,
+  { customers, hasMore: hasMoreCustomers }: CustomersRead,
+  customersMax: number,
   nowMs: number,
-  customersMax: number = CUSTOMERS_READ_MAX,
 ): Promise<Infer<typeof planPreviewValidator>> {
-  const { customers = [], hasMore: hasMoreCustomers = false } =
-    before === null ? {} : await customersOf(ctx, before, customersMax);
   const { currency = null } = after;
   let most = 0n;
   let affectedCustomers = 0;

@@ -45,7 +45,7 @@ export async function savePlan(
   const details = {
     ...auditDetails(plan),
     ...(isDeferred && { effective: "next_cycle" }),
-    ...(given.length > 0 && { subscribers: "all" }),
+    ...(decision.isForAllVersions && { subscribers: "all" }),
     ...(latest && { correct: true }),
     ...(correctsFee && { correctFee: true }),
   };

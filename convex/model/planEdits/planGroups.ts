@@ -2,7 +2,8 @@ import { subscriberPricesOf } from "../../../lib/providers/stripe/price-facts";
 import type { Subscription } from "../../../lib/providers/stripe/subscriptions";
 import type { Group, HeldTerms, PaidTerms } from "../../../lib/rules/dashboard/edit-answer";
 import { fromSeatTerms } from "../../../lib/rules/pricing/add-ons";
-import { planTermsOf } from "../../../lib/rules/pricing/fields";
+import { differences } from "../../../lib/rules/pricing/edit";
+import { ACCOUNT_FIELDS, pickFields, planTermsOf } from "../../../lib/rules/pricing/fields";
 import { paidTermsOf, pricesOfAddOn } from "../../../lib/rules/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -12,7 +13,7 @@ import { findStripeReadState } from "../../lib/lookups";
 import { isOnFirstTrial } from "../../lib/subscribers";
 import { lastRowBefore, subscriberSubject } from "../catalog/history";
 import { boughtVersionOf } from "../catalog/keptTerms";
-import { customersOf, retainedPlanVersionOf, retainedPlanVersions } from "../catalog/pendingEdits";
+import { type CustomersRead, retainedPlanVersionOf, retainedPlanVersions } from "../catalog/pendingEdits";
 import { currentAddOns } from "../pricing/addOns";
 import { accountAt } from "../pricing/nextPlan";
 import { readAccount } from "../pricing/reader";
@@ -40,7 +41,11 @@ export async function hasReadsLeft(ctx: MutationCtx, reserve: ReadLimits): Promi
   );
 }
 
-type Sample = Omit<Group, "after"> & { readonly accountId: Id<"accounts"> };
+type Sample = Omit<Group, "after" | "count" | "ownPaths"> & {
+  readonly accountId: Id<"accounts">;
+  /** For each customer of the group, the paths of its own values. */
+  readonly members: readonly string[][];
+};
 
 export interface Census {
   readonly samples: readonly Sample[];
@@ -58,13 +63,12 @@ interface Items {
 export async function readCensus(
   ctx: MutationCtx,
   plan: Doc<"plans">,
+  { customers, hasMore }: CustomersRead,
   customersMax: number,
   nowMs: number,
 ): Promise<Census> {
-  // On Convex, a read of the whole index would make the save conflict with each sign-up beside it.
-  const { customers, hasMore } = await customersOf(ctx, plan, customersMax, nowMs + 1);
   const waits = await retainedPlanVersions(ctx, plan, nowMs);
-  const groups = new Map<string, { account: Doc<"accounts">; count: number; items?: Items }>();
+  const groups = new Map<string, { account: Doc<"accounts">; members: string[][]; items?: Items }>();
   const kinds = new Set<string>();
   let isExact = !hasMore;
   let priceReads = Math.ceil(customersMax / CUSTOMERS_PER_PRICE_READ);
@@ -87,15 +91,17 @@ export async function readCensus(
     kinds.add(kind);
     const items = version === undefined ? undefined : await itemsOf(ctx, account, plan);
     const name = JSON.stringify([kind, items]);
-    groups.set(name, {
-      items,
-      account: groups.get(name)?.account ?? account,
-      count: (groups.get(name)?.count ?? 0) + 1,
-    });
+    const group = groups.get(name) ?? { account, items, members: [] };
+    // A customer's own values replace its plan's, and not those of an add-on.
+    const own = plan.isAddOn ? [] : differences({}, pickFields(ACCOUNT_FIELDS, account));
+    group.members.push(own.map(({ path }) => path));
+    groups.set(name, group);
   }
   const samples: Sample[] = [];
-  const largest = [...groups.values()].toSorted((a, b) => b.count - a.count).slice(0, GROUPS_MAX);
-  for (const { account, count, items } of largest) {
+  const largest = [...groups.values()]
+    .toSorted((a, b) => b.members.length - a.members.length)
+    .slice(0, GROUPS_MAX);
+  for (const { account, members, items } of largest) {
     if (samples.length > 0 && !(await hasReadsLeft(ctx, RESERVE))) break;
     const [before, version] = [await termsOf(ctx, account._id, plan, nowMs), boughtVersionOf(account, plan)];
     const { currency, fee, prices } = before.later;
@@ -107,24 +113,25 @@ export async function readCensus(
       version === undefined
         ? undefined
         : { currency, fee, prices, ...(await paidBy(ctx, account, plan)), version };
-    samples.push({ accountId: account._id, count, before, paid, ...subscription });
+    samples.push({ accountId: account._id, members, before, paid, ...subscription });
   }
   return { samples, isExact: isExact && samples.length === groups.size };
 }
 
 /** Reads the groups again, after the save. */
-export function groupsAfter(
+export async function groupsAfter(
   ctx: MutationCtx,
   { samples }: Census,
   plan: Doc<"plans">,
   nowMs: number,
 ): Promise<Group[]> {
-  return Promise.all(
-    samples.map(async ({ accountId, ...group }) => ({
-      ...group,
-      after: await termsOf(ctx, accountId, plan, nowMs),
-    })),
-  );
+  const groups: Group[] = [];
+  for (const { accountId, members, ...group } of samples) {
+    const after = await termsOf(ctx, accountId, plan, nowMs);
+    for (const alike of Map.groupBy(members, (paths) => paths.join()).values())
+      groups.push({ ...group, after, count: alike.length, ownPaths: alike[0] ?? [] });
+  }
+  return groups;
 }
 
 async function termsOf(

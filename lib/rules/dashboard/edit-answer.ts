@@ -5,7 +5,7 @@ import { formatAmount, formatNamedAmount, nameOfUnit } from "../../shared/unit-t
 import { isFreePlan } from "../billing/prices.ts";
 import { featuresOf, freeUnitsOf, hasPrice, isBilled, overageOf } from "../pricing/coverage.ts";
 import { type Difference, differences } from "../pricing/edit.ts";
-import { lossesOf } from "../pricing/edit-time.ts";
+import { canBeControl, lossesOf } from "../pricing/edit-time.ts";
 import { raisesFee } from "../pricing/effects.ts";
 import { isYearly } from "../pricing/fees.ts";
 import { decidesCoverage, FIELDS, type PlanTerms } from "../pricing/fields.ts";
@@ -53,6 +53,8 @@ export interface Group {
   /** What the subscription will charge after a scheduled price move. */
   readonly move?: PaidTerms;
   readonly isTrial: boolean;
+  /** The paths of the values that these customers have of their own, which no edit of the plan changes. */
+  readonly ownPaths: readonly string[];
 }
 
 export interface AnsweredEdit {
@@ -65,6 +67,8 @@ export interface AnsweredEdit {
   readonly previous: PlanTerms | undefined;
   /** The features whose usage so far stays free under their new price. */
   readonly freeBefore: readonly string[];
+  /** Whether a pushed price list leaves a value out. */
+  readonly isOmitted: (change: Difference) => boolean;
   readonly groups: readonly Group[];
   /** False if the plan has more customers than the groups count. */
   readonly isExact: boolean;
@@ -110,6 +114,7 @@ export function answerEdit(edit: AnsweredEdit): Effect[] {
     ),
     ...lossEffects(edit, outcomes),
     ...giftEffects(edit),
+    ...liftEffects(edit),
     ...(changes.some((change) => isOfTerms(change, after)) ? subscriberEffects(edit, outcomes) : []),
     ...notes(edit, changes, outcomes),
   ];
@@ -118,7 +123,8 @@ export function answerEdit(edit: AnsweredEdit): Effect[] {
 function outcomeOf(edit: AnsweredEdit, changes: readonly Difference[], group: Group): Outcome {
   const { before, after, paid } = group;
   const paths = new Set([...changes, ...differences(before.later, after.later)].map(({ path }) => path));
-  const reaches = (change: Difference): boolean => paid === undefined || !isPrice(change);
+  const isOwn = ({ path }: Difference): boolean => group.ownPaths.includes(path);
+  const reaches = (change: Difference): boolean => !isOwn(change) && (paid === undefined || !isPrice(change));
   // A fee never falls within a cycle, unless it was a mistake.
   const isOwed = ({ field }: Difference): boolean =>
     field === "fee" && !edit.isCorrection && raisesFee({ before: after.now, after: before.now });
@@ -131,7 +137,7 @@ function outcomeOf(edit: AnsweredEdit, changes: readonly Difference[], group: Gr
       !waiting.some(({ path }) => path === each.path) &&
       !showsSame(after.now, after.later, each, edit.unitOf),
   );
-  const isKept = (change: Difference): boolean => isOfTerms(change, edit.after);
+  const isKept = (change: Difference): boolean => !isOwn(change) && isOfTerms(change, edit.after);
   const own = { ...after.later, ...paid };
   const kept =
     paid && changes.some(isKept) ? visibleChanges(edit.after, own, edit.unitOf).filter(isKept) : [];
@@ -148,7 +154,7 @@ function outcomeOf(edit: AnsweredEdit, changes: readonly Difference[], group: Gr
     later: [...applied.filter(isOwed), ...waiting, ...hidden],
     lost: [...lost, ...stopped],
     kept: kept.filter(({ field, key }) => field === "fee" || key !== ""),
-    getsAll: !kept.some(isMissed),
+    getsAll: !kept.some(isMissed) && !changes.some(isOwn),
   };
 }
 
@@ -245,6 +251,21 @@ function giftEffects({ before, after, quantities, unitOf }: AnsweredEdit): Effec
       needsConfirmation: true,
     };
   });
+}
+
+/** Names the limits and other controls that a price list lifts by leaving them out, which is easily an oversight. */
+function liftEffects({ before, after, isOmitted, quantities, unitOf }: AnsweredEdit): Effect[] {
+  // An edit lifts what the opposite edit would take away.
+  const lifted = lossesOf(after, before, quantities).filter((each) => canBeControl(each) && isOmitted(each));
+  if (lifted.length === 0) return [];
+  const names = listOf(lifted.map((each) => describeShownField(each, unitOf)));
+  return [
+    {
+      code: "note",
+      message: `The price list omits the ${names}, so this lifts ${lifted.length === 1 ? "it" : "them"}.`,
+      needsConfirmation: true,
+    },
+  ];
 }
 
 function subscriberEffects(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[] {

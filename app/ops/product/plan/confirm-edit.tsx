@@ -54,7 +54,7 @@ const ANSWERS = [
 export function ConfirmEditDialog(props: {
   pending: PendingEdit | undefined;
   onClose: () => void;
-  save: (change: PlanChange, form: FormData) => Promise<string | null>;
+  save: (edit: PreviewedEdit, form: FormData) => Promise<string | null>;
 }): ReactNode {
   const pending = useLastDefined(props.pending);
   const [answered, setAnswered] = useState<{ to: PendingEdit; value: string }>();
@@ -70,8 +70,7 @@ export function ConfirmEditDialog(props: {
   async function submit(form: FormData): Promise<string | null> {
     if (chosen === null) return `Choose whether the ${subject} was a mistake.`;
     if (typeof chosen === "string") return "This correction cannot be saved.";
-    const { change } = chosen;
-    return await props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change, form);
+    return await props.save(chosen, form);
   }
 
   const title = corrects ? "Correct the open cycle?" : "Save this edit?";

@@ -1,7 +1,8 @@
 // What a save says about who gets what, and when.
 import { expect, test } from "vitest";
 import { formatPushReport } from "../../../../scripts/push/report.ts";
-import { fee, included, limit, openSeller, price, type Seller } from "./seller.ts";
+import type { StoredRow } from "../../../helpers/backend.ts";
+import { fee, included, limit, openSeller, price, type Seller, STARTER } from "./seller.ts";
 
 type Buyer = Awaited<ReturnType<Seller["subscriber"]>>;
 type Effects = { code: string; message: string; needsConfirmation?: true }[];
@@ -398,4 +399,61 @@ test.each([
   const pushed = await operator("PUT /price-list", { kinds: { image: { ...kind, ...rate } }, dryRun: true });
   const saved = await operator("PUT /kinds/image", { ...kind, ...rate });
   expect([messagesOf(pushed.changes[0]), messagesOf(saved)]).toEqual([lines, lines]);
+});
+
+test.each<[string, object, string[]]>([
+  ["units", included(400), ["1 subscriber gets it at its next cycle."]],
+  [
+    "units and a flag",
+    { ...included(400), flags: { sso: true } },
+    [
+      "1 subscriber gets the new flag sso now.",
+      "1 subscriber gets the new flag sso now, and the rest at its next cycle.",
+    ],
+  ],
+])(
+  "an edit of %s does not count a subscriber for the units that it has of its own",
+  async (_title, change, messages) => {
+    const { subscriber, edit } = await openSeller();
+    await (await subscriber("starter")).put(included(5000));
+    await subscriber("starter", {}, "plain");
+    const { effects } = await edit("starter", change);
+    expect(effects.slice(2).map(({ message }: { message: string }) => message)).toEqual(messages);
+  },
+);
+
+test.each<[string, object, object, string | undefined]>([
+  ["omits a limit", limit(5000), {}, "The price list omits the limit of tokens, so this lifts it."],
+  [
+    "omits other controls",
+    { maxOverage: { tokens: 50 }, maxRunningJobs: 2 },
+    {},
+    "The price list omits the maximum overage of tokens and maximum of running jobs, so this lifts them.",
+  ],
+  ["lifts a limit in so many words", limit(5000), limit(null), undefined],
+  ["raises a limit", limit(5000), limit(9000), undefined],
+  ["omits a limit that was never set", { flags: { sso: false } }, {}, undefined],
+])(
+  "a push that %s asks only about what it lifts without saying so",
+  async (_title, stored, file, question) => {
+    const { onStatements, edit, operator } = await openSeller();
+    await edit("starter", stored);
+    await onStatements("starter");
+    const plans = { starter: { name: "starter", ...STARTER, ...file } };
+    const [{ effects }] = (await operator("PUT /price-list", { plans, dryRun: true })).changes;
+    expect(effects.find((each: { needsConfirmation?: true }) => each.needsConfirmation)?.message).toBe(
+      question,
+    );
+  },
+);
+
+test("the audit log has subscribers only if the request had it", async () => {
+  const { subscriber, edit, backend } = await openSeller();
+  await subscriber("starter");
+  for (const each of [fee("10"), included(3000), fee("30"), { ...included(4000), subscribers: "all" }])
+    await edit("starter", each);
+  const entries = await backend.readAll<StoredRow & { details: Record<string, unknown> }>("audit");
+  expect(entries.filter(({ details }) => details["subscribers"] === "all")).toMatchObject([
+    { details: { included: expect.stringContaining("4000") } },
+  ]);
 });

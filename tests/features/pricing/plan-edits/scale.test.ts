@@ -1,6 +1,7 @@
 // An edit of a plan with more customers or history than one transaction reads.
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { CUSTOMERS_READ_MAX } from "../../../../convex/model/catalog/pendingEdits.ts";
+import { LimitCounters } from "../../../../lib/local-convex/limits.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { dashboardHelpers } from "../../../helpers/dashboard.ts";
 import { fee, limit, openSeller, price, type Seller } from "./seller.ts";
@@ -65,4 +66,16 @@ test("a rise waits for a customer whose move to the plan is due, but not stored"
   await acme.spend(1000);
   await edit("metered", price("0.50"));
   expect(await acme.total()).toBe("50.00");
+});
+
+test("a dry run reads its plan's customers once", async () => {
+  const seller = await openSeller();
+  await seller.onStatements("starter");
+  await copyLast(seller, "accounts", 300, { externalId: undefined });
+  await seller.backend.engine.settled();
+  const reads = vi.spyOn(LimitCounters.prototype, "countRead");
+  onTestFinished(() => reads.mockRestore());
+  const { preview } = await seller.operator("PATCH /plans/starter", { flags: { sso: true }, dryRun: true });
+  expect(preview.customers).toBe(301);
+  expect(reads.mock.calls.length).toBeLessThan(400);
 });
