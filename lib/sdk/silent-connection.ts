@@ -29,11 +29,15 @@ const HAS_HTTP2_FETCH = Number.parseInt(process?.versions?.undici ?? "") >= 8;
 /** The HTTP/2 connection that was last used for each origin that the SDK calls. */
 const sockets = new Map<string, Socket | null>();
 
+const probed = new WeakSet<Socket>();
+/** Short enough for a retry within the default 5 seconds. */
+const PROBE_MS = 2_000;
+
 function rememberSocket({ request: { origin }, socket }: SentRequest): void {
   if (sockets.has(origin) && socket.alpnProtocol === "h2") sockets.set(origin, socket);
 }
 
-/** Returns a function that closes the connection to `url` if nothing has arrived on it since this call. */
+/** Returns a function to call after a timeout, which closes the connection to `url` if that has stopped working. */
 export function watchConnection(url: string): () => void {
   const { origin, protocol } = new URL(url);
   if (HAS_HTTP2_FETCH && protocol === "https:" && !sockets.has(origin)) {
@@ -46,6 +50,17 @@ export function watchConnection(url: string): () => void {
   const socket = sockets.get(origin);
   const bytesRead = socket?.bytesRead;
   return () => {
-    if (socket?.bytesRead === bytesRead) socket?.destroy();
+    if (socket && socket.bytesRead === bytesRead && !probed.has(socket)) void closeIfDead(socket, origin);
   };
+}
+
+/** A connection is also silent while its requests are merely slow, so it is closed only if a health check gets nothing either. */
+async function closeIfDead(socket: Socket, origin: string): Promise<void> {
+  const { bytesRead } = socket;
+  probed.add(socket);
+  await Promise.allSettled([
+    fetch(`${origin}/api/health`, { method: "HEAD", signal: AbortSignal.timeout(PROBE_MS) }),
+  ]);
+  probed.delete(socket);
+  if (socket.bytesRead === bytesRead) socket.destroy();
 }

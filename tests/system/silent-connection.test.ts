@@ -73,3 +73,21 @@ test("a timeout leaves a connection open while another response is arriving on i
     console.log(reason, await stream.text());`;
   expect((await runScript(["--input-type=module", "-e", script], env)).stdout).toBe("ETIMEDOUT abc\n");
 });
+
+test("a timeout leaves a healthy connection open while another request is waiting on it", async () => {
+  let waiting: Http2ServerResponse;
+  const env = await startServer(({ url }, response) => {
+    if (url === "/slow") waiting = response;
+    else if (url === "/end") waiting.end("done", () => response.end());
+    else if (url !== "/api/v1/jobs") response.end("{}");
+  });
+  const script = `import { Holdfast } from "./lib/sdk/index.ts";
+    const baseUrl = process.env.SERVER_URL;
+    const client = new Holdfast({ baseUrl, apiKey: "hf_test", retryForMs: 0, timeoutMs: 500 });
+    await client.usage.get({ timeoutMs: 20_000 });
+    const slow = fetch(baseUrl + "/slow").then((response) => response.text());
+    const { reason } = await client.start({ units: 1 }).catch((error) => error);
+    await fetch(baseUrl + "/end");
+    console.log(reason, await slow);`;
+  expect((await runScript(["--input-type=module", "-e", script], env)).stdout).toBe("ETIMEDOUT done\n");
+});
