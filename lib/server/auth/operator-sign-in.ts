@@ -38,6 +38,8 @@ export async function signIn(request: PlainRequest, deps: ServerDeps): Promise<P
     const sessionId = await deps.convex.mutation(convexApi.operatorSessions.open, {}, caller);
     const token = await signOperatorToken(deps.serverSecret, sessionId, deps.nowMs());
     if (!(await hasOperatorSession(token, deps))) return problemResponse("unavailable", KEY_NOT_TRUSTED);
+    // A browser has one session, so that its sign-out also ends copies of its older cookie.
+    await closeSessionOf(request, deps);
     return { status: 204, headers: cookieHeaders(token, OPERATOR_SESSION_MS), text: null };
   } catch (error) {
     if (isBackendRefusal(error)) return wrongKey();
@@ -55,15 +57,24 @@ export function showSignIn(request: PlainRequest): PlainResponse {
 export async function signOut(request: PlainRequest, deps: ServerDeps): Promise<PlainResponse> {
   if (!isSameOriginRequest(request)) return redirect("/");
   if (findPrefetchHeader(request.headers) !== null) return PREFETCH_REFUSED;
-  const accessToken = await validOperatorTokenOrNull(deps.readSessionToken(request), deps);
   try {
-    if (accessToken !== null)
-      await deps.convex.mutation(convexApi.operatorSessions.close, {}, { kind: "session", accessToken });
+    await closeSessionOf(request, deps);
   } catch (error) {
     if (!(error instanceof BackendError)) throw error;
-    if (!isBackendRefusal(error)) return SIGN_OUT_FAILED_PAGE;
+    return SIGN_OUT_FAILED_PAGE;
   }
   return redirect(OPERATOR_SIGN_IN_PATH, cookieHeaders("", 0));
+}
+
+/** Ends the session of the request's cookie. The backend refuses one that has ended already. */
+async function closeSessionOf(request: PlainRequest, deps: ServerDeps): Promise<void> {
+  const accessToken = await validOperatorTokenOrNull(deps.readSessionToken(request), deps);
+  if (accessToken === null) return;
+  try {
+    await deps.convex.mutation(convexApi.operatorSessions.close, {}, { kind: "session", accessToken });
+  } catch (error) {
+    if (!isBackendRefusal(error)) throw error;
+  }
 }
 
 const wrongKey = (): PlainResponse => problemResponse("unauthorized", "This is not the operator key.");

@@ -152,3 +152,16 @@ test.each([
 ])("after the sign-in, %s leads to %s", (requested, path) =>
   expect(operatorReturnPath(requested)).toBe(path),
 );
+
+test("a browser that signs in again ends its earlier session, unless the key is wrong", async () => {
+  const { signIn, newToken } = await open();
+  const token = await newToken();
+  const seen = [];
+  for (const key of ["hf_op_wrong", KEY, KEY])
+    seen.push([(await signIn(key, { cookie: `access_token=${token}` })).status, await isOpen(token)]);
+  expect(seen).toEqual([
+    [401, true],
+    [204, false],
+    [204, false],
+  ]);
+});
