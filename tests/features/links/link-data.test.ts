@@ -257,3 +257,26 @@ test("rows whose expiry was imported as the start of its day are recognized in a
       errors: [],
     });
 });
+
+test("a target's only row, imported until the start of its day, is recognized beside a new row", async () => {
+  const ada = await (await openProduct()).customer("ada", {});
+  const fileOf = (...days: string[]) =>
+    Buffer.from(["target,valid until", ...days.map((day) => `https://x.test/a,${day}`)].join("\n"));
+  await ada("POST /links/import", fileOf("2037-03-31T00:00Z"));
+  expect(await ada("POST /links/import", fileOf("2037-03-31", "2037-06-30"))).toMatchObject({
+    created: 1,
+    skipped: 1,
+  });
+});
+
+test("a short row may have the separator in quotes, and is refused if it may use another", async () => {
+  const ada = await (await openProduct()).customer("ada", {});
+  const file = Buffer.from(
+    'target,title\nhttps://x.test/a,A\n"https://maps.test/@48.1,11.5"\nhttps://x.test/c;v=1',
+  );
+  expect(await ada("POST /links/import", file)).toMatchObject({
+    created: 2,
+    warnings: [{ row: 3 }],
+    errors: [{ row: 4 }],
+  });
+});

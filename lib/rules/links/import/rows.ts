@@ -39,7 +39,7 @@ export function fileWarnings(sheet: Sheet, mapping: ColumnMapping): string[] {
 
 /** The links in a sheet, read lazily. A row with two short links gives two. */
 export function* readRows(
-  { header, rows }: Sheet,
+  { header, rows, delimiter }: Sheet,
   mapping: ColumnMapping,
   nowMs: number,
 ): Generator<ImportRow> {
@@ -58,7 +58,9 @@ export function* readRows(
       if (cells.length > width || cells.slice(header.length).some(isFilled))
         throw new ImportError(`${counts}; put quotes around a cell that contains the separator`);
       const isShort = cells.length <= header.findLastIndex(isFilled);
-      if (isShort && cells.length === 1 && SEPARATORS.some((separator) => cells[0]!.includes(separator)))
+      // The file's own separator was quoted, as in `"https://maps.test/@48.1,11.5"`.
+      const isJoined = SEPARATORS.some((other) => other !== delimiter && cells[0]!.includes(other));
+      if (isShort && cells.length === 1 && isJoined)
         throw new ImportError(`${counts}; it may use another separator`);
       const reader = new RowReader(header, cells, mapping, orders);
       const link = reader.link(nowMs, forwardsByDefault);

@@ -22,6 +22,7 @@ export interface SheetRow {
 }
 
 export interface Sheet {
+  readonly delimiter: string;
   readonly header: readonly string[];
   readonly rows: readonly SheetRow[];
 }
@@ -49,7 +50,7 @@ export function readSheet(bytes: Uint8Array, charset?: string): Sheet {
         throw new ImportError(`The file has more than ${IMPORT_ROWS_MAX} rows. Split it.`);
     },
   });
-  return { header: header.map((name) => name.trim()), rows };
+  return { delimiter, header: header.map((name) => name.trim()), rows };
 }
 
 export const isFilled = (cell: string): boolean => cell.trim() !== "";
