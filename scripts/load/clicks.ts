@@ -141,7 +141,6 @@ async function run(client: ApiClient, follower: Follower, code: string, options:
     const from = { cycles, token: target.token, runId };
     const recorded = await readBack(follower, from, tally, options["drain-timeout"]);
     const missing = [...tally.redirected].filter((number) => !recorded.numbers.has(number));
-    const hasBacklog = missing.length > 0 && (await follower.hasBacklog());
     const meter = await reportAndReconcile(client, operatorKey, target.accountId, cycles);
 
     const result = { ...summarizeClickRun(tally, recorded, missing, seconds), ...meter.result };
@@ -150,6 +149,7 @@ async function run(client: ApiClient, follower: Follower, code: string, options:
     console.log(`check the meter:   ${client.url}/ops/reconciliation/${target.accountId}`);
     for (const error of tally.faults) console.error(`  failed: ${error}`);
     for (const name of describeMissingClicks(missing, runId)) console.error(`  missing: ${name}`);
+    const hasBacklog = missing.length > 0 && (await follower.hasBacklog());
     const problems = findClickRunProblems(result, recorded, meter.causes, hasBacklog);
     // A new account has no other clicks, and its link has no cap, so its totals must be exact.
     if (code === NEW) problems.push(...newAccountProblems(result));
