@@ -117,7 +117,8 @@ export class Standing {
     if (live === undefined) assert.ok(!isRefused && !hasPlan, "served: the free plan, and only that");
     if (this.hasPlan) assert.ok(hasPlan, "served: a plan whose fee is settled, or waits for a debit");
     if (this.hasCredit) assert.ok(hasOverage, `${this.debts.length > 0 ? "grace" : "back"}: overage`);
-    if (this.debts.length === 0) assert.ok(canBuy, "back: a customer that owes nothing can buy");
+    if (this.debts.length === 0 || live === undefined)
+      assert.ok(canBuy, "back: a customer can buy unless it is a subscriber with a debt");
     if (!this.isStopped) return;
     assert.ok(!hasOverage, "bounded: no overage after the grace");
     if (live === undefined || live.status === "trialing") return;
