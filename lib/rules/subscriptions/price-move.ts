@@ -7,7 +7,7 @@ import { isOfUnits } from "../pricing/kept-terms.ts";
 export const PORTAL_NOTE =
   "While a move is scheduled, Stripe's portal has no Cancel button. Subscribers can cancel on the hosted page or through your app, and you can cancel for them.";
 
-/** Names the fee, prices and units that a move gives, by their FNV-1a hash. An edit of a control leaves it the same. */
+/** Names the fee, prices and units that a move gives, by their FNV-1a hash. Flags and caps are not part of it. */
 export function previewIdOf(plan: PlanTerms): string {
   const terms = differences({}, plan)
     .filter((each) => FIELDS[each.field].role === "price" || (isOfUnits(each, plan) && each.after !== null))

@@ -50,6 +50,8 @@ export const priceMovePageValidator = v.object({
   note: v.optional(v.string()),
 });
 export type PriceMovePage = Infer<typeof priceMovePageValidator>;
+/** A preview shows only the present plan, so only a `direct` move also changes the prices of a scheduled one. */
+type Mode = "dry_run" | "confirmed" | "direct";
 type Moved = PriceMovePage["subscribers"][number];
 
 /** A move to a plan without a fee per seat ends with one seat. */
@@ -98,7 +100,10 @@ async function changePrices(
   checkPreviewed(plan.key, previewIdOf(plan), request.previewId);
   const seats = seatsOn(plan, customer.seats);
   if (request.prices === "keep") await cancelMove(ctx, stripe, await readCurrentSubscription(stripe, buyer));
-  else await moveOne(ctx, stripe, buyer, await subscriptionItemsOfPlan(stripe, buyer, plan, seats));
+  else {
+    const items = await subscriptionItemsOfPlan(stripe, buyer, plan, seats);
+    await moveOne(ctx, stripe, buyer, items, request.previewId === undefined ? "direct" : "confirmed");
+  }
   return {
     customer: (await refreshBuyer(ctx, stripe, buyer, request)).customer,
     paymentUrl: null,
@@ -106,13 +111,13 @@ async function changePrices(
   };
 }
 
-async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[]): Promise<void> {
+async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[], mode: Mode): Promise<void> {
   if (buyer.isOnFirstTrial) {
     const current = await readCurrentSubscription(stripe, buyer);
     checkSubscriptionChangeable(current, false);
     await swapItems(stripe, buildPlanChange(current, current.plan, items));
   } else
-    await move(ctx, stripe, (await addMissingItems(ctx, stripe, buyer, items, false)).current, items, false);
+    await move(ctx, stripe, (await addMissingItems(ctx, stripe, buyer, items, false)).current, items, mode);
 }
 
 /** Cancels a price move that has not taken effect. Any other scheduled change, such as fewer seats, stays. */
@@ -140,6 +145,7 @@ export async function moveSubscribersToNewPrices(
   );
   checkPreviewed(page.key, previewId, confirmedId);
   const subscribers: PriceMovePage["subscribers"] = [];
+  const mode = confirmedId === undefined ? "direct" : "confirmed";
   let items: Item[] | undefined;
   for (const externalId of externalIds) {
     try {
@@ -150,7 +156,10 @@ export async function moveSubscribersToNewPrices(
         checkPreviewed(page.key, previewIdOf(buyer.currentPlan), dryRun ? previewId : confirmedId);
         items ??= await subscriptionItemsOfPlan(stripe, buyer, buyer.currentPlan, 1, dryRun);
         const changes = describeMove(buyer, buyer.currentPlan);
-        subscribers.push({ ...(await moveOrSkip(ctx, stripe, buyer, items, dryRun)), changes });
+        subscribers.push({
+          ...(await moveOrSkip(ctx, stripe, buyer, items, dryRun ? "dry_run" : mode)),
+          changes,
+        });
       });
     } catch (thrown) {
       const error = thrown instanceof ConvexError ? (thrown.data as ContractError) : undefined;
@@ -168,14 +177,8 @@ function describeMove(buyer: Buyer, listed: LocalPlan): string | undefined {
   return describeChanges(own, listed, unitLookup(buyer.features)) || undefined;
 }
 
-async function moveOrSkip(
-  ctx: Ctx,
-  stripe: Stripe,
-  buyer: Buyer,
-  items: Item[],
-  dryRun: boolean,
-): Promise<Moved> {
-  const { externalId } = buyer.customer;
+async function moveOrSkip(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[], mode: Mode): Promise<Moved> {
+  const [{ externalId }, dryRun] = [buyer.customer, mode === "dry_run"];
   let addedPriceIds: string[] | undefined;
   try {
     const { current, added } = await addMissingItems(ctx, stripe, buyer, items, dryRun);
@@ -183,7 +186,7 @@ async function moveOrSkip(
     // In a dry run, leave out the missing items. A real run would have added them by now, and so would not need to
     // schedule them.
     const rest = dryRun ? items.filter((item) => !added.includes(item)) : items;
-    return { externalId, ...(await move(ctx, stripe, current, rest, dryRun)), addedPriceIds };
+    return { externalId, ...(await move(ctx, stripe, current, rest, mode)), addedPriceIds };
   } catch (thrown) {
     if (!(thrown instanceof ConvexError)) throw thrown;
     return { externalId, status: "skipped", reason: (thrown.data as ContractError).message, addedPriceIds };
@@ -199,7 +202,7 @@ async function move(
   stripe: Stripe,
   current: CurrentSubscription,
   listed: Item[],
-  isDryRun: boolean,
+  mode: Mode,
 ): Promise<Pick<Moved, "status" | "replacesMove">> {
   const { buyer, subscription, plan, now, renewal, plans } = current;
   const keptSeats = seatsOn(plan, now.seats);
@@ -210,11 +213,11 @@ async function move(
   // A scheduled plan gets its current prices too, unless the seller chose prices with another interval.
   const [to, { seats }] = [buyer.nextPlan, choiceAtRenewal(now, renewal, plans)];
   const next =
-    to && renewal.plan?.months === feeMonthsOf(to)
+    to && mode === "direct" && renewal.plan?.months === feeMonthsOf(to)
       ? {
           ...renewal.plan,
           isPerSeat: renewal.plan.isPerSeat && to.fee?.perSeat === true,
-          items: await subscriptionItemsOfPlan(stripe, buyer, to, seatsOn(to, seats), isDryRun),
+          items: await subscriptionItemsOfPlan(stripe, buyer, to, seatsOn(to, seats)),
         }
       : renewal.plan;
   const edit = (each: Renewal): Renewal => ({ ...each, plan: next, move: isCurrent ? undefined : items });
@@ -238,6 +241,6 @@ async function move(
       "customer_conflict",
       `The subscription ${subscription.id} has a change that waits for its payment, so its prices cannot be changed now`,
     );
-  if (!isDryRun) await editRenewal(ctx, stripe, current, edit);
+  if (mode !== "dry_run") await editRenewal(ctx, stripe, current, edit);
   return { status, ...(renewal.move && !keepsMove && { replacesMove: true }) };
 }
