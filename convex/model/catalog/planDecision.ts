@@ -19,6 +19,8 @@ import {
   followsPlan,
   type GivenUnits,
   versionsGivenUnits,
+  earlierVersionsOf,
+  type KeptTerms,
 } from "./keptTerms";
 import { type LatestEdit, latestEditOf } from "./latestEdit";
 import {
@@ -144,6 +146,14 @@ async function harmsCustomers(
   // A return to an earlier version reaches the subscribers that kept its units.
   const returned = endsVersion(row, edit.after) && (await findReturnedVersion(ctx, row, edit.after));
   if (returned && !followsPlan(returned, row) && isWorse(withKeptTerms(edit.after, returned, 1), edit.after))
+    return true;
+  // A version that stops following the plan returns to the units that it bought, unless the edit stores others.
+  const earlier = endsVersion(row, edit.after) ? await earlierVersionsOf(ctx, row) : [];
+  const returnsToOwn = (kept: KeptTerms): boolean =>
+    followsPlan(kept, row) &&
+    !followsPlan(kept, edit.after) &&
+    !given.some(({ version }) => version === kept.version);
+  if (earlier.some((kept) => returnsToOwn(kept) && isWorse(row, withKeptTerms(edit.after, kept, 1))))
     return true;
   return await someVersionInForce(
     ctx,

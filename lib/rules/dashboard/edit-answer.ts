@@ -53,7 +53,7 @@ export interface Group {
   /** What the subscription will charge after a scheduled price move. */
   readonly move?: PaidTerms;
   readonly isTrial: boolean;
-  /** The paths of the values that these customers have of their own, which no edit of the plan changes. */
+  /** The paths of the values that these customers have of their own, which no edit changes. Own limits are not read. */
   readonly ownPaths: readonly string[];
 }
 
