@@ -75,7 +75,9 @@ async function runStories(seed: number) {
   const change = async (buyer: Buyer, { customer }: Subscription) => {
     const { status, detail } = await buyer.change(choice());
     const isDebtor = stripe.invoicesOf(customer).some((each) => each.status === "open");
-    if (status !== 200 && !(isDebtor && detail.includes("overdue invoice"))) expect(detail).toMatch(refusal);
+    const isExpected =
+      status === 200 || refusal.test(detail) || (isDebtor && detail.includes("overdue invoice"));
+    expect(isExpected ? null : { status, detail }).toBeNull();
   };
   /** The total of each customer's accepted adjustments, in cents. */
   const adjusted = new Map<Buyer, number>();

@@ -225,28 +225,25 @@ test.for<[string, Step[], credit: number]>([
   },
 );
 
-test.for<[string, Step]>([
-  [
-    "ended now",
-    (s) => s.service("POST /customers/acme/subscription/end", { subscriptionId: s.subscription.id }),
-  ],
-  ["canceled", async (s) => (await s.acme.cancel()) && (await s.renew())],
-])(
-  "free time that is %s has no invoice for a credit, so none is shown and a review opens",
-  async ([how, end]) => {
-    const s = await open();
-    for (const step of [putOff, refund]) await step(s);
-    const { quote } = await s.service("POST /customers/acme/subscription/end", { dryRun: true });
-    expect(quote.pendingItems).toBe("0.00");
-    if (how === "canceled") {
-      await s.acme.cancel();
-      expect((await s.service("GET /customers/acme/payments")).nextPayment.total).toBe("0.00");
-    }
-    await end(s);
-    await s.pass(how === "canceled" ? 9 * DAY_MS : 0);
-    expect(await s.kinds()).toEqual(["late_usage"]);
-  },
-);
+test("free time that is ended now has no invoice for a credit, so none is quoted and a review opens", async () => {
+  const s = await open();
+  for (const step of [putOff, refund]) await step(s);
+  const { quote } = await s.service("POST /customers/acme/subscription/end", {
+    subscriptionId: s.subscription.id,
+  });
+  await s.pass(0);
+  expect([quote.pendingItems, await s.kinds()]).toEqual(["0.00", ["late_usage"]]);
+});
+
+test("free time that is canceled has no invoice for a credit, so none is shown and a review opens", async () => {
+  const s = await open();
+  for (const step of [putOff, refund]) await step(s);
+  await s.acme.cancel();
+  expect((await s.service("GET /customers/acme/payments")).nextPayment.total).toBe("0.00");
+  await s.renew();
+  await s.pass(9 * DAY_MS);
+  expect(await s.kinds()).toEqual(["late_usage"]);
+});
 
 test("the next payment keeps a credit while its cycle ends within free time", async () => {
   const s = await open();

@@ -5,8 +5,8 @@ import { play } from "./play.ts";
 
 const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
 const COUNT = Number(process.env["HOLDFAST_TEST_HISTORIES"] ?? sizeForRun(3, 300));
-/** These catch a trial's second allowance, a subscriber's lost units, and add-on units lost to a put-off renewal. */
-const KNOWN_SEEDS = [13, 20, 60];
+/** With the first three seeds, these fail if any one of the five rules for debts is disabled. */
+const KNOWN_SEEDS = [5, 9, 42];
 const SEEDS = new Set([...Array.from({ length: COUNT }, (_, index) => SEED + index), ...KNOWN_SEEDS]);
 
 const failureOf = (steps: readonly Step[]) => play(steps).then(() => null, String);
