@@ -171,10 +171,16 @@ export async function moveSubscribersToNewPrices(
   return { subscribers, cursor, previewId, ...(isScheduled && { note: PORTAL_NOTE }) };
 }
 
-/** Describes a subscriber's fee, prices and units before and after a move. Undefined if it has the listed ones. */
+/** Describes a subscriber's fee, prices, units and seats before and after a move. Undefined if it has the listed ones. */
 function describeMove(buyer: Buyer, listed: LocalPlan): string | undefined {
   const own = { ...asBought(buyer, listed), ...(buyer.subscriber && paidTermsOf(buyer.subscriber)) };
-  return describeChanges(own, listed, unitLookup(buyer.features)) || undefined;
+  const { seats } = buyer.customer;
+  // A flat fee has one seat, which also cuts the units that come with each seat.
+  const lostSeats = seatsOn(listed, seats) < seats && `seats: ${seats} -> 1`;
+  return (
+    [describeChanges(own, listed, unitLookup(buyer.features)), lostSeats].filter(Boolean).join(", ") ||
+    undefined
+  );
 }
 
 async function moveOrSkip(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[], mode: Mode): Promise<Moved> {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Doc } from "../../../../convex/_generated/dataModel";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { openStripeShop } from "../../../helpers/stripe-shop.ts";
 import { fee, included, openSeller, price } from "./seller.ts";
 
 /* A subscriber of an earlier version follows the plan until an edit leaves it with another fee or a worse price. */
@@ -63,3 +64,13 @@ test.each([
     expect(await renew()).toEqual([total]);
   },
 );
+
+test("the preview of a move to a flat fee names the seats that it ends", async () => {
+  const { ok, operator, signUp, deliver } = await openStripeShop();
+  await (await signUp()).subscribe("team", { seats: 4 });
+  await deliver();
+  await ok(operator("PATCH /plans/team", { fee: { amount: "25", perSeat: false } }));
+  await ok(operator("POST /plans/team/stripe-sync"));
+  const { subscribers } = await operator("POST /plans/team/move-subscribers", { dryRun: true });
+  expect(subscribers[0].changes).toContain("seats: 4 -> 1");
+});
