@@ -78,7 +78,7 @@ export function SettleOverduePayment({ account: { id } }: { account: AccountView
     <Panel
       id="settle"
       title="Settle overdue invoice"
-      about="Unblocks new jobs if the invoice was voided, written off or paid another way. The reason is saved in the audit log."
+      about="Forgives all overdue invoices in Holdfast only, for example after the customer has paid another way. The reason is saved in the audit log."
     >
       <form onSubmit={(event) => void onSettle(event)} className="flex items-end gap-2">
         <TextField
