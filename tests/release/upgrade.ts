@@ -52,10 +52,11 @@ export async function upgrade(commit: string, afterMs = 0) {
     Object.assign(subscription, {
       automatic_tax: { enabled: false },
       billing_mode: { type: "flexible" },
+      discounts: [],
       trial_start: null,
     });
     for (const item of subscription.items.data)
-      item.current_period_start = addMonths(item.current_period_end, -1);
+      Object.assign(item, { current_period_start: addMonths(item.current_period_end, -1), discounts: [] });
   }
   stripe.events = recorded.billing?.stripeEvents ?? [];
   // Since release 6b028155, a fixture includes a snapshot of the Stripe emulator's whole account.
