@@ -41,3 +41,6 @@ function parseOffsetMs(sign: string | undefined, hours = "0", minutes = "0"): nu
   const sizeMs = Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS;
   return sign === "-" ? -sizeMs : sizeMs;
 }
+
+/** The UTC date of a time, such as `2026-03-01`. */
+export const dayName = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);

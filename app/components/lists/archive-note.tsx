@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { dayName } from "../../../lib/rules/archive/rules.ts";
+import { dayName } from "../../../lib/shared/instant.ts";
 
 /** Notes that a list's older rows are archived. */
 export function ArchiveNote({ what, beforeMs }: { what: string; beforeMs: number | undefined }): ReactNode {

@@ -1,12 +1,12 @@
 import {
   type ArchivedDay,
   type DeletionBatch,
-  dayName,
   dayEndMs,
   KEEP_DAYS_MIN,
   type DayFileRecord,
 } from "../../../lib/rules/archive/rules";
 import { DAY_MS } from "../../../lib/shared/durations";
+import { dayName } from "../../../lib/shared/instant";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

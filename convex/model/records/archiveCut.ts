@@ -1,6 +1,7 @@
 import { v } from "convex/values";
-import { dayName, dayEndMs, KEEP_DAYS_MIN } from "../../../lib/rules/archive/rules";
+import { dayEndMs, KEEP_DAYS_MIN } from "../../../lib/rules/archive/rules";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations";
+import { dayName } from "../../../lib/shared/instant";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 

@@ -5,8 +5,9 @@ import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
 import { type Lock, tryAcquireLock } from "../../shared/file-lock.ts";
+import { dayName } from "../../shared/instant.ts";
 import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../shared/private-files.ts";
-import { ArchiveError, type DayFile, dayName } from "./rules.ts";
+import { ArchiveError, type DayFile } from "./rules.ts";
 import type { ArchiveStore } from "./run.ts";
 
 /** One compressed file per day. A file gets its name only when it is complete, and is never overwritten. */

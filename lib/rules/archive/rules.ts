@@ -65,8 +65,6 @@ export const deletionBatchValidator = v.object({
 });
 export type DeletionBatch = Infer<typeof deletionBatchValidator>;
 
-export const dayName = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
-
 /** The end of an archived day, where the next day's rows start. 0 if there is no day. */
 export const dayEndMs = (day: { readonly dayMs: number } | null | undefined): number =>
   day ? day.dayMs + DAY_MS : 0;

@@ -1,4 +1,5 @@
 import { DAY_MS, MINUTE_MS } from "../../shared/durations.ts";
+import { dayName } from "../../shared/instant.ts";
 import {
   type ArchivedDay,
   ArchiveError,
@@ -6,7 +7,6 @@ import {
   BATCH_CHARS_MAX,
   BATCH_LINES_MAX,
   type DayFile,
-  dayName,
   dayEndMs,
   type LinePage,
   type PageRequest,

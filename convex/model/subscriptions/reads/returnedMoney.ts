@@ -3,6 +3,7 @@ import type { Chargeback } from "../../../../lib/providers/stripe/invoices";
 import { isBelowMinimum } from "../../../../lib/providers/stripe/limits";
 import { dashboardUrl } from "../../../../lib/providers/stripe/settings";
 import type { FetchedCustomer } from "../../../../lib/providers/stripe/subscriptions";
+import { dayName } from "../../../../lib/shared/instant";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { setReviewFinding } from "../../reviews/findings";
@@ -21,7 +22,7 @@ export async function reviewRefundedFee(
   const [kind, about] = ["stripe_fee_refunded", { subject: subscriptionId, accountId }] as const;
   if (fee !== undefined && fee.untilMs > nowMs) {
     const amount = formatMoney(fee.amount, currency);
-    const paidUntil = new Date(fee.untilMs).toISOString().slice(0, 10);
+    const paidUntil = dayName(fee.untilMs);
     const url = dashboardUrl(process.env, `subscriptions/${subscriptionId}`);
     await setReviewFinding(ctx, kind, about, { subscriptionId, invoiceId, amount, paidUntil, url }, nowMs);
     return;

@@ -1,5 +1,5 @@
-import { dayName } from "../../../rules/archive/rules.ts";
 import { explainEntry, type ExplanationFacts } from "../../../rules/statements/explanation.ts";
+import { dayName } from "../../../shared/instant.ts";
 import type { CallResult } from "../../backend/convex-functions.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "../responses.ts";
