@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { restoredAtMs } from "../../lib/providers/stripe/settings";
+import { restoredAtMs } from "../../lib/rules/operations/restore-time";
 import type { Doc } from "../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../_generated/server";
 

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { restoredAtMs } from "../../../lib/providers/stripe/settings";
 import { grantEndMs } from "../../../lib/rules/gate/grants";
+import { restoredAtMs } from "../../../lib/rules/operations/restore-time";
 import { addOnsValidator } from "../../../lib/rules/pricing/add-ons";
 import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import { DAY_MS } from "../../../lib/shared/durations";

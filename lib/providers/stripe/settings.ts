@@ -42,15 +42,6 @@ export function dashboardUrl(env: Environment, path: string): string {
   return `https://dashboard.stripe.com/${stripeMode(env) === "test" ? "test/" : ""}${path}`;
 }
 
-/** When the database was last restored, or 0 if it never was. Throws for an invalid value, so that nothing is sent. */
-export function restoredAtMs(env: Environment): number {
-  const text = env["HOLDFAST_RESTORED_AT"] ?? "";
-  if (text === "") return 0;
-  const parsed = parseAnchor(text);
-  if (!parsed.ok) throw new Error(`HOLDFAST_RESTORED_AT ${parsed.message}`);
-  return parsed.anchorMs;
-}
-
 /** One entry per invalid variable. Messages never contain the key. */
 export function stripeSettingsErrors(env: Environment): { variable: string; message: string }[] {
   const settings = stripeSettings(env);

@@ -1,6 +1,6 @@
+import { restoredAtMs } from "../../../../lib/rules/operations/restore-time";
 import { must } from "../../../../lib/shared/assert";
 import { type Destination, newOutbox } from "../../../../lib/providers/stripe/outbox";
-import { restoredAtMs } from "../../../../lib/providers/stripe/settings";
 import type { Outbox } from "../../../../lib/providers/stripe/validators";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { QueryCtx } from "../../../_generated/server";
