@@ -82,11 +82,3 @@ export async function withheldPlanOf(reader: AccountReader): Promise<Overdue | n
   const overdue = reader.account.stripeSubscription && (await overdueOf(reader));
   return overdue?.isPlanWithheld ? overdue : null;
 }
-
-/** Whether any fee of the present subscription is a debt, even one that a later renewal has superseded. */
-export async function owesFee({ ctx, account }: AccountReader): Promise<boolean> {
-  return (await debtsOf(ctx, account)).some(
-    ({ subscriptionId, feeUntilMs = 0 }) =>
-      subscriptionId === account.stripeSubscription?.id && feeUntilMs > 0,
-  );
-}
