@@ -144,11 +144,11 @@ async function harmsCustomers(
   if (isWorse(edit.before, edit.after) || given.some(({ before, terms }) => isWorse(before, terms)))
     return true;
   // A return to an earlier version reaches the subscribers that kept its units.
-  const returned = endsVersion(row, edit.after) && (await findReturnedVersion(ctx, row, edit.after));
+  const earlier = endsVersion(row, edit.after) ? await earlierVersionsOf(ctx, row) : [];
+  const returned = findReturnedVersion(earlier, edit.after);
   if (returned && !followsPlan(returned, row) && isWorse(withKeptTerms(edit.after, returned, 1), edit.after))
     return true;
   // A version that stops following the plan returns to the units that it bought, unless the edit stores others.
-  const earlier = endsVersion(row, edit.after) ? await earlierVersionsOf(ctx, row) : [];
   const returnsToOwn = (kept: KeptTerms): boolean =>
     followsPlan(kept, row) &&
     !followsPlan(kept, edit.after) &&
