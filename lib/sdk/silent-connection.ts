@@ -38,9 +38,10 @@ function rememberSocket({ request: { origin }, socket }: SentRequest): void {
 }
 
 /** Returns a function to call after a timeout, which closes the connection to `url` if that has stopped working. */
-export function watchConnection(url: string): () => void {
-  const { origin, protocol } = new URL(url);
-  if (HAS_HTTP2_FETCH && protocol === "https:" && !sockets.has(origin)) {
+export function watchConnection(url: string): (() => void) | undefined {
+  if (!HAS_HTTP2_FETCH || !/^https:/i.test(url)) return undefined;
+  const { origin } = new URL(url);
+  if (!sockets.has(origin)) {
     if (sockets.size === 0)
       process!
         .getBuiltinModule("node:diagnostics_channel")

@@ -95,7 +95,7 @@ export function fetchTransport(fetch: Fetch, download?: "text" | "bytes"): Trans
     const closeIfSilent = watchConnection(url);
     const timer = setTimeout(() => {
       attempt.abort(new Error("ETIMEDOUT"));
-      closeIfSilent();
+      closeIfSilent?.();
     }, timeoutMs);
     signal?.addEventListener("abort", abort);
     try {
