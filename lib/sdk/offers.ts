@@ -18,7 +18,7 @@ export interface OffersParams<List extends PriceList> extends RequestOptions {
   readonly packs?: readonly PackKey<List>[];
   /** The number of seats used to price plans with a per-seat fee. Default: the customer's seats. */
   readonly seats?: number;
-  /** The `trialDays` that you will pass to `attach`. Setting it allows plan changes during a trial. */
+  /** The `trialDays` that you will pass to `attach`. It overrides the plans' own. Above 0, it allows plan changes during a trial. */
   readonly trialDays?: number;
   /** The `endTrial` that you will pass to `attach`. A trial's offers then have their whole fee as `estimatedCharge`. */
   readonly endTrial?: boolean;

@@ -29,6 +29,8 @@ export interface PurchaseChoice extends CardText {
   readonly title: string;
   readonly name: string;
   readonly description?: string;
+  /** Such as "14-day free trial". */
+  readonly trial?: string;
   readonly payment: string;
   /** Undefined if there is nothing to confirm, as with unchanged seats. */
   readonly confirm: string | undefined;
@@ -52,10 +54,10 @@ export type Offers = FunctionReturnType<typeof api.hosted.purchases.offers>;
 
 const AT_CHECKOUT = "You pay on the next page, at Stripe. Nothing is charged before that.";
 
-type Action = Pick<PurchaseChoice, "verb" | "title" | "payment" | "confirm" | "changed" | "gives">;
+type Action = Pick<PurchaseChoice, "verb" | "title" | "payment" | "confirm" | "changed" | "gives" | "trial">;
 
 function actionOf(offer: Offers["plans"][number]): Action {
-  const { plan, estimatedCharge, wouldStartAt } = offer;
+  const { plan, estimatedCharge, wouldStartAt, trialDays, trialSeats } = offer;
   if (offer.isCurrent)
     return {
       verb: "Keep",
@@ -64,6 +66,16 @@ function actionOf(offer: Offers["plans"][number]): Action {
       confirm: "Keep this plan",
       changed: "The scheduled change was canceled",
     };
+  if (trialDays !== undefined) {
+    const seats = trialSeats === undefined ? "" : `, for ${formatAmount(trialSeats, "seats")}`;
+    return {
+      verb: "Start free trial",
+      title: `Start a free trial of ${plan.name}`,
+      trial: `${trialDays}-day free trial`,
+      payment: `You enter a payment method on the next page, at Stripe. Nothing is charged for ${formatAmount(trialDays, "days")}. The paid plan then starts, unless you cancel first. The trial has only the plan's included usage${seats}.`,
+      confirm: "Continue to Stripe",
+    };
+  }
   if (offer.endsTrial)
     return {
       verb: "Start paying",

@@ -1,4 +1,5 @@
 import { CURRENCY_RULE, isCurrency } from "../../../lib/rules/billing/money";
+import { planTrialError } from "../../../lib/rules/catalog/trial-days";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
@@ -15,6 +16,8 @@ export async function checkPlan(
   plan: LocalPlan,
 ): Promise<void> {
   checkListing(plan);
+  const trialError = planTrialError(plan);
+  if (trialError !== null) refuse("invalid", trialError, "trialDays");
   await checkStripePrices(ctx, row, plan);
   checkCurrency(row, plan);
   if (row === null && (await listPlansAndAddOns(ctx)).length >= PLANS_MAX)

@@ -88,12 +88,13 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
 }
 
 function auditDetails(plan: LocalPlan): Doc<"audit">["details"] {
-  const { key, name, description, order, stripePriceIds, isDefault, isAddOn } = plan;
+  const { key, name, description, order, trialDays, stripePriceIds, isDefault, isAddOn } = plan;
   return {
     key,
     name,
     ...(description && { description }),
     ...(order !== undefined && { order }),
+    ...(trialDays !== undefined && { trialDays }),
     ...describeFields(plan),
     ...(stripePriceIds && { stripePriceIds: stripePriceIds.join(", ") }),
     ...(isDefault && { isDefault }),

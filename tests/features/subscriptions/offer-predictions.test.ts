@@ -61,7 +61,7 @@ test("with trialDays, an upgrade during a trial is available and free", async ()
   });
   expect((await acme.attach({ plan: "max", trialDays: 7 })).outcome).toBe("changed");
   expect(stripe.invoices.filter(({ total }) => total !== 0)).toEqual([]);
-  expect(await service("GET /offers?trialDays=0")).toMatchObject({ status: 400 });
+  expect(await service("GET /offers?trialDays=-1")).toMatchObject({ status: 400 });
 });
 
 test(

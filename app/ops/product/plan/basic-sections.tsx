@@ -113,11 +113,12 @@ export function StripeSection({
   part: DraftPart<PlanDraft>;
   isAddOn: boolean;
 }): ReactNode {
-  const { stripePriceIds, trialSeats, isDefault } = part.value;
+  const { stripePriceIds, trialDays, trialSeats, isDefault } = part.value;
   const priceCount = stripePriceIds.split(/[\s,]+/).filter(Boolean).length;
   const state = foldStateOf(
     [
       ["Price IDs", priceCount === 0 ? "" : String(priceCount), "stripePriceIds"],
+      ["Trial days", trialDays, "trialDays"],
       ["Trial seats", trialSeats, "trialSeats"],
       ["Default plan", isDefault ? "yes" : "", ""],
     ],
@@ -136,7 +137,7 @@ export function StripeSection({
     >
       <Fold
         title="Subscription options"
-        emptyText={isAddOn ? "Price IDs" : "Price IDs, trial seats, default plan"}
+        emptyText={isAddOn ? "Price IDs" : "Price IDs, free trial, default plan"}
         {...state}
       >
         <TextField
@@ -147,13 +148,22 @@ export function StripeSection({
         />
         {!isAddOn && (
           <>
-            <TextField
-              label="Trial seats"
-              inputMode="numeric"
-              placeholder={String(TRIAL_SEATS_DEFAULT)}
-              hint="The most seats that add included units during a trial."
-              {...bindTextField(part, "trialSeats")}
-            />
+            <div className={FIELD_GRID_CLASS}>
+              <TextField
+                label="Trial days"
+                inputMode="numeric"
+                placeholder="No trial"
+                hint="For new Checkouts. Each customer gets one trial."
+                {...bindTextField(part, "trialDays")}
+              />
+              <TextField
+                label="Trial seats"
+                inputMode="numeric"
+                placeholder={String(TRIAL_SEATS_DEFAULT)}
+                hint="The most seats that add included units during a trial."
+                {...bindTextField(part, "trialSeats")}
+              />
+            </div>
             <CheckboxField
               label="Customers return to this plan when their subscription ends"
               {...bindCheckbox(part, "isDefault")}
