@@ -5,6 +5,7 @@ import { updateSubscription } from "../../../lib/emulators/stripe/subscriptions.
 import type { Period } from "../../../lib/rules/pricing/timeline.ts";
 import { yearlyFeeLines } from "../../../lib/rules/pricing/fee-lines.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openPreparedShop, openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
 
 const yearly = (plan: keyof typeof PLANS, amount: string, perSeat?: true) => ({
@@ -218,7 +219,7 @@ test("a year that starts on the last day of February ends its schedule at its ow
 });
 
 test(
-  "a trial of a yearly plan ends with the year's fee, and cannot become monthly",
+  "a trial of a yearly plan ends with the year's fee, and cannot become monthly for free",
   { tags: ["slow"] },
   async () => {
     const { acme, days, invoiced, offer } = await open("pro-yearly", { trialDays: 7 });
@@ -232,6 +233,49 @@ test(
     expect(await acme.get()).toMatchObject({ termEndMs: Date.parse("2027-10-17T12:00Z") });
   },
 );
+
+test.each([
+  ["pro", "pro-yearly", 200, "2027-10-11", "16.67", [200, 25]],
+  ["pro-yearly", "pro", 20, undefined, "20.00", [20, 45]],
+])(
+  "a trial of %s that ends with %s pays that plan's whole fee now",
+  async (from, plan, fee, termEnd, share, totals) => {
+    const { acme, service, deliver, use, renew, invoiced, reviews } = await open(from, { trialDays: 14 });
+    await acme.use(1000);
+    const estimatedCharge = `${fee}.00`;
+    expect((await service(`GET /offers?externalId=acme&plans=${plan}&endTrial=true`)).plans).toMatchObject([
+      { unavailable: null, wouldStartAt: null, estimatedCharge },
+    ]);
+    const { quote } = await acme.edit({ plan, endTrial: true, dryRun: true });
+    expect(quote).toMatchObject({ estimatedCharge, startsAt: null });
+    for (const outcome of ["changed", "unchanged"])
+      expect(await acme.attach({ plan, endTrial: true })).toMatchObject({ outcome });
+    await deliver();
+    const { termEndMs, nextPlan } = await acme.get();
+    expect([termEndMs && new Date(termEndMs).toISOString().slice(0, 10), nextPlan]).toEqual([termEnd, null]);
+    await use(3500);
+    expect(await renew()).toMatchObject({ fees: [{ amount: share }], invoicing: { status: "matches" } });
+    expect([charged(invoiced()), await reviews()]).toEqual([totals, []]);
+  },
+);
+
+test("the hosted page ends a monthly trial with a year, once a declined payment is made", async () => {
+  const shop = await open("pro", { trialDays: 14 });
+  const { acme, backend, client, service, stripe, subscription, days, invoiced, reviews } = shop;
+  await dashboardHelpers(backend).sell({ plans: ["pro-yearly"] });
+  const { url } = await service("POST /customers/acme/portal-sessions", { allowPurchases: true });
+  const page = client(new URL(url).hash.slice(1));
+  const [{ id, wouldStartAt, ...offer }] = (await page("GET /portal/offers")).plans;
+  expect([offer, wouldStartAt]).toMatchObject([{ endsTrial: true, estimatedCharge: "200.00" }, undefined]);
+  stripe.declining.add(subscription.customer);
+  expect((await page("POST /portal/purchases", { offerId: id, key: "a" })).outcome).toBe("payment_required");
+  expect(await acme.get()).toMatchObject({ plan: "pro", subscription: { status: "trialing" } });
+  await days(0.5);
+  stripe.recover(subscription);
+  await days(1);
+  expect(await acme.get()).toMatchObject({ plan: "pro-yearly", subscription: { status: "active" } });
+  expect([charged(invoiced()), await reviews()]).toEqual([[200], []]);
+});
 
 test.each([
   ["keeps its price", false, 200, 1000],
