@@ -89,3 +89,17 @@ test(
     expect(Number(estimatedCharge)).toBeCloseTo((60 * 21) / 31, 1);
   },
 );
+
+test("an offer lists the flags of its plan or add-on, and not the customer's own", async () => {
+  const { acme, operator, service, ok } = await open();
+  await ok(operator("PATCH /plans/max", { flags: { export: true, beta: false } }));
+  const sso = { name: "SSO", isAddOn: true, currency: "USD", fee: { amount: "5" }, flags: { sso: true } };
+  await ok(operator("PUT /plans/sso", sso));
+  await ok(acme.put({ flags: { staff: true } }));
+  const { plans, addOns } = await service("GET /offers?externalId=acme&plans=pro,max");
+  expect([...plans, ...addOns].map(({ flags }) => flags)).toEqual([
+    {},
+    { export: true, beta: false },
+    { sso: true },
+  ]);
+});

@@ -14,6 +14,7 @@ export const addOnOfferValidator = v.object({
   key: v.string(),
   name: v.string(),
   description: v.union(v.string(), v.null()),
+  flags: v.record(v.string(), v.boolean()),
   price: v.string(),
   terms: v.string(),
   count: v.number(),
@@ -46,6 +47,7 @@ export async function listAddOnOffers(
       key,
       name,
       description,
+      flags: terms.flags ?? {},
       price: `${formatMoney(amount, currency)} a ${per}`,
       // Flags have no names for buyers, so the name of the add-on stands for them.
       terms: added.length === 0 ? `Adds ${name} to the plan.` : `Each adds ${added.join(" and ")}.`,
