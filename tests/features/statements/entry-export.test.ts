@@ -5,6 +5,7 @@ import { createRequestListener } from "../../../lib/server/http/fast-path.ts";
 import { handleApi } from "../../../lib/server/api/router.ts";
 import type { PlainRequest } from "../../../lib/server/http/messages.ts";
 import { exportResponse, wantedFormat } from "../../../lib/server/api/statements/entry-export.ts";
+import { openPricedProduct } from "../../helpers/pricing.ts";
 import { API_KEY, openAccount, stubbedApi, UNKNOWN_ID } from "../../lib/server/helpers/api.ts";
 
 const api = await stubbedApi();
@@ -94,13 +95,13 @@ describe("an export", () => {
     const text = await (await download("?format=csv")).text();
     expect(text).toBe(
       "id,at,feature,cycle,agreement,units,kind,code,class,rule,referrer,agent,job,corrects,review,key,includedUnits,prepaidUnits," +
-        "model,inputTokens,cacheReadTokens,cacheWriteTokens,outputTokens,reasoningTokens,workKind,count\r\n" +
+        "model,inputTokens,cacheReadTokens,cacheWriteTokens,outputTokens,reasoningTokens,workKind,count,totalUnits,metadata\r\n" +
         `${entry.id},2026-09-21T14:13:20.000Z,clicks,2026-10,agreement_1,1,click,sale,billable,` +
-        "no rule against it,https://news.example/item/1,Mozilla/5.0,,,,1-0,0,0,,,,,,,,\r\n",
+        "no rule against it,https://news.example/item/1,Mozilla/5.0,,,,1-0,0,0,,,,,,,,,1,\r\n",
     );
     server?.close();
     api.convex.on("entries:exportPage", page(1, 0, null));
-    expect(await (await download("?format=csv")).text()).toMatch(/^id,at,[^\r\n]*,count\r\n$/);
+    expect(await (await download("?format=csv")).text()).toMatch(/^id,at,[^\r\n]*,metadata\r\n$/);
   });
 
   test("in CSV escapes untrusted text against formulas and broken rows, and keeps a correction a number", async () => {
@@ -220,4 +221,28 @@ test("an entry's explanation names the click, the rule, the meter and the report
   expect(json.why.reasons.join(" ")).toContain("8,457 clicks");
   expect(json.why.reasons.join(" ")).toContain("8,460 clicks");
   expect(json.cap).toEqual(facts.cap);
+});
+
+test("the CSV has the whole amount and the labels of each job, event and refund", async () => {
+  const plan = {
+    limits: { tokens: null },
+    included: { tokens: 10 },
+    currency: "USD",
+    prices: { tokens: "1" },
+  };
+  const { acme, grant, use, event } = await openPricedProduct(plan);
+  await grant("pack", 20);
+  const { job } = await use(70, { metadata: { team: "a", member: "x;=1+1" } });
+  await event(5, { key: "late", metadata: { team: "b" } });
+  await use(1);
+  for (const refund of [{ jobId: job.id }, { eventKey: "late" }]) await acme("POST /usage/refunds", refund);
+  const rows = (await acme("GET /usage/entries?format=csv")).text.trim().split("\r\n").slice(1);
+  const [ofJob, ofEvent] = [`"{""member"":""x;'=1+1"",""team"":""a""}"`, `"{""team"":""b""}"`];
+  expect(rows.map((row: string) => row.split(",").slice(27).join())).toEqual([
+    `70,${ofJob}`,
+    `5,${ofEvent}`,
+    "1,",
+    `-70,${ofJob}`,
+    `-5,${ofEvent}`,
+  ]);
 });

@@ -219,7 +219,7 @@ test("a video's cost needs no tokens, and its export names the kind and count", 
   const { start, end, acme } = await open();
   await end(await start(2), { model: { name: "veo", cost: "1.5" } });
   expect(await acme("GET /usage/summary?groupBy=kind")).toMatchObject({ cost: "1.5" });
-  expect((await acme("GET /usage/entries?format=csv")).text).toMatch(/,veo,.*,1\.5,image,2\r\n$/);
+  expect((await acme("GET /usage/entries?format=csv")).text).toMatch(/,veo,.*,1\.5,image,2,\d+,\r\n$/);
 });
 
 async function openWithCredits() {

@@ -121,7 +121,7 @@ test("an event's model is part of what its key identifies, and is exported", asy
     (await caller("GET /usage/entries?format=csv")).text
       .trim()
       .split("\r\n")
-      .map((line) => line.split(",").slice(18).join());
+      .map((line) => line.split(",").slice(18, -2).join());
   expect(await lineEnds(acme)).toEqual([
     `${columns},cost,workKind,count`,
     "large,1000,200,30,500,100,0.0105,,",
