@@ -75,6 +75,8 @@ export interface WebhookEventData {
     threshold: number;
     usedUnits: number;
     limitUnits: number;
+    /** The unspent units of all active grants, including those that jobs hold. */
+    balanceUnits: number;
   };
   "usage.limit_reached": {
     feature: string;
@@ -94,6 +96,8 @@ export interface WebhookEventData {
     units: number;
     usedUnits: number;
     expiresAtMs: number | null;
+    /** The unspent units of all active grants, including those that jobs hold. */
+    balanceUnits: number;
   };
   "included.threshold_reached": {
     feature: string;
@@ -102,6 +106,8 @@ export interface WebhookEventData {
     threshold: number;
     usedUnits: number;
     includedUnits: number;
+    /** The unspent units of all active grants, including those that jobs hold. */
+    balanceUnits: number;
   };
   "balance.low": {
     feature: string;

@@ -1,4 +1,3 @@
-import { unspentUnits } from "../../../lib/rules/gate/quota";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { internal } from "../../_generated/api";
@@ -35,7 +34,7 @@ export async function notifyLowBalances(
     const sent = getOwnProperty(lowBalanceSent, feature);
     if (thresholdUnits === 0 || (sent?.grantCount === grantCount && sent.thresholdUnits <= thresholdUnits))
       continue;
-    const balanceUnits = await prepaidBalance(state, feature);
+    const balanceUnits = await state.prepaidBalance(feature);
     const endpoints = balanceUnits < thresholdUnits ? await subscribedEndpoints(state, type) : [];
     if (endpoints.length === 0) continue;
     lowBalanceSent = { ...lowBalanceSent, [feature]: { grantCount, thresholdUnits } };
@@ -43,14 +42,6 @@ export async function notifyLowBalances(
     const data = { feature, balanceUnits, thresholdUnits };
     await queueWebhook(ctx, { type, account, data, nowMs }, endpoints);
   }
-}
-
-/** The unspent units of all active grants. */
-export async function prepaidBalance(state: GateState, feature: string): Promise<number> {
-  return (await state.activeGrants(feature)).reduce(
-    (sum, grant) => sum + unspentUnits(grant.units, grant),
-    0,
-  );
 }
 
 /**

@@ -131,7 +131,7 @@ async function notifyThresholds(
   row: Row,
   type: WebhookEvent,
   sizeUnits: number,
-  data: { readonly usedUnits: number; readonly [field: string]: unknown },
+  data: { readonly feature: string; readonly usedUnits: number; readonly [field: string]: unknown },
   sizeName: string = String(sizeUnits),
 ): Promise<void> {
   const endpoints = await subscribedEndpoints(unit, type);
@@ -139,7 +139,10 @@ async function notifyThresholds(
     if (!hasReachedThreshold(data.usedUnits, sizeUnits, threshold)) return;
     const receivers = endpoints.filter(({ thresholds }) => thresholds.includes(threshold));
     const name = `${threshold}% of ${sizeName}`;
-    await notifyOnce(unit, row, name, type, { ...data, threshold }, receivers);
+    // All later usage passes here too, and must not read the grants for an event that was already queued.
+    if (row.notified?.includes(name)) continue;
+    const balanceUnits = await unit.prepaidBalance(data.feature);
+    await notifyOnce(unit, row, name, type, { ...data, threshold, balanceUnits }, receivers);
   }
 }
 

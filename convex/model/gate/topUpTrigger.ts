@@ -8,7 +8,6 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import type { UsageEntry } from "../ledger/ledger";
 import { lastKnownUnits } from "../pricing/limits";
 import { termsAt } from "../pricing/terms";
-import { prepaidBalance } from "./lowBalance";
 import type { RefusedRequest } from "./refusals";
 import type { BudgetRow, GateState } from "./state";
 
@@ -61,7 +60,7 @@ export async function triggerTopUp(
   const { consent } = rule;
   if (consent === undefined || !canRequestTopUp(rule, nowMs)) return;
 
-  const balanceUnits = await prepaidBalance(state, feature);
+  const balanceUnits = await state.prepaidBalance(feature);
   let belowUnits: number | undefined;
   for (const [budget, own] of balanceUnits < consent.belowUnits ? used : [])
     if (await drawsOnBalance(state, budget, own)) belowUnits = consent.belowUnits;

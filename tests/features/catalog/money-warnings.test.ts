@@ -41,7 +41,24 @@ test("the limit and the included units have their own events, even at the same s
   const { listen, use } = await openPricedProduct({ limits: { tokens: 100 }, included: { tokens: 100 } });
   const listeners = [await listen("usage.threshold_reached"), await listen("included.threshold_reached")];
   await use(80);
-  for (const received of listeners) expect(await received()).toMatchObject([{ threshold: 80 }]);
+  for (const received of listeners)
+    expect(await received()).toMatchObject([{ threshold: 80, balanceUnits: 0 }]);
+});
+
+test("a threshold event has the prepaid balance that its usage has left", async () => {
+  const { listen, use, grant } = await openPricedProduct({
+    limits: { tokens: 60 },
+    included: { tokens: 60 },
+  });
+  const listeners = [await listen("usage.threshold_reached"), await listen("included.threshold_reached")];
+  await grant("first", 1000);
+  await grant("second", 50);
+  for (const units of [48, 22]) await use(units);
+  for (const received of listeners)
+    expect(await received()).toMatchObject([
+      { threshold: 80, balanceUnits: 1050 },
+      { threshold: 100, balanceUnits: 1040 },
+    ]);
 });
 
 test("thresholds ignore daily units, and exhausted daily units are reported once per day", async () => {

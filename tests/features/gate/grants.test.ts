@@ -219,8 +219,8 @@ test("a grant reports each threshold once, and every top-up that runs out is rep
   for (const units of [79, 1, 1, 19]) await use(units);
   await Promise.all([hold(1), hold(1)]);
   expect(await low()).toMatchObject([
-    { customer: "acme", key: "pay_1", threshold: 80, usedUnits: 80, units: 100 },
-    { threshold: 100 },
+    { customer: "acme", key: "pay_1", threshold: 80, usedUnits: 80, units: 100, balanceUnits: 20 },
+    { threshold: 100, balanceUnits: 0 },
   ]);
   await grant("pay_2", 10);
   await hold(11);

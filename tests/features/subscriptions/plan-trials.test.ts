@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
+import { openReceiver } from "../../helpers/product.ts";
 import { openPreparedShop, PLANS } from "../../helpers/stripe-shop.ts";
 
 /** Pro and Max have a trial of 14 days, and the hosted page sells them. */
@@ -112,4 +113,16 @@ test("an edit of the trial applies at once, and changes no version, terms or run
   expect(await push({ trialDays: 0 })).toEqual([]);
   expect(await history()).toEqual(before);
   expect(await operator("PATCH /plans/free", { trialDays: 14 })).toMatchObject({ status: 400 });
+});
+
+test("a trial at 80% sends both threshold events with the same usage, so that an app can send one email", async () => {
+  const { acme, ok, operator, backend, deliver } = await openShop();
+  const events = ["usage.threshold_reached", "included.threshold_reached"];
+  await ok(operator("POST /webhook-endpoints", { url: (await openReceiver()).url, events }));
+  await acme.subscribe("pro");
+  await deliver();
+  await acme.use(800);
+  expect((await backend.readAll("alerts")).map(({ detail }) => JSON.parse(String(detail)))).toMatchObject(
+    events.map((type) => ({ type, data: { threshold: 80, usedUnits: 800 } })),
+  );
 });

@@ -15,7 +15,6 @@ import {
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { requirePack } from "../../catalog/packs";
 import { findGrant } from "../../gate/grants";
-import { prepaidBalance } from "../../gate/lowBalance";
 import { GateState } from "../../gate/state";
 import type { TopUpRule } from "../../gate/topUpTrigger";
 import { requestInvoiceRead } from "../../providers/stripe/invoiceQueue";
@@ -199,7 +198,7 @@ async function packToBuy(
     nowMs,
   );
   const pack = await requirePack(ctx, consent.pack.key);
-  if ((await prepaidBalance(state, pack.feature)) >= need.belowUnits) return await drop();
+  if ((await state.prepaidBalance(pack.feature)) >= need.belowUnits) return await drop();
   if ((await findPackPurchaseObstacle(ctx, state, pack)) !== undefined)
     return await drop({ quietUntilMs: nowMs + QUIET_MS });
   if (must(bought, "the month was not counted").count < consent.maxPerMonth) return pack;

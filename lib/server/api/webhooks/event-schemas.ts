@@ -11,6 +11,7 @@ import { autoTopUpSchema } from "../subscriptions/auto-top-up-schemas.ts";
 const feature = z.string();
 const cycle = z.string().describe("The billing cycle, such as 2026-10");
 const units = z.number().int();
+const balanceUnits = units.describe("The unspent units of all active grants, including those that jobs hold");
 const percentOf = (whole: string) => z.number().int().describe(`A percentage of ${whole}`);
 
 const { currency, amount, total, fees, adjustments, lines } = customerStatement.shape;
@@ -57,6 +58,7 @@ export const EVENTS = {
     threshold: percentOf("the limit"),
     usedUnits: units,
     limitUnits: units,
+    balanceUnits,
   }),
   "usage.limit_reached": event("A request was refused with limit_reached, or short links were paused", {
     feature,
@@ -75,6 +77,7 @@ export const EVENTS = {
     units,
     usedUnits: units,
     expiresAtMs: z.number().nullable(),
+    balanceUnits,
   }),
   "included.threshold_reached": event("Usage first reached a threshold of the included units in a cycle", {
     feature,
@@ -82,10 +85,11 @@ export const EVENTS = {
     threshold: percentOf("the included units. Above 100, it measures overage"),
     usedUnits: units,
     includedUnits: units,
+    balanceUnits,
   }),
   "balance.low": event("A feature's prepaid balance fell below lowBalance", {
     feature,
-    balanceUnits: units.describe("The unspent units of all active grants, including those that jobs hold"),
+    balanceUnits,
     thresholdUnits: units.describe("The lowBalance of the customer or its plan"),
   }),
   "auto_top_up.paused": event("An automatic top-up paused or stopped", autoTopUpSchema.shape),
