@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { Doc } from "../../../convex/_generated/dataModel";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openReceiver } from "../../helpers/product.ts";
 import { openPreparedShop, PLANS } from "../../helpers/stripe-shop.ts";
@@ -122,7 +123,7 @@ test("a trial at 80% sends both threshold events with the same usage, so that an
   await acme.subscribe("pro");
   await deliver();
   await acme.use(800);
-  expect((await backend.readAll("alerts")).map(({ detail }) => JSON.parse(String(detail)))).toMatchObject(
-    events.map((type) => ({ type, data: { threshold: 80, usedUnits: 800 } })),
-  );
+  expect(
+    (await backend.readAll<Doc<"alerts">>("alerts")).map(({ detail }) => JSON.parse(detail)),
+  ).toMatchObject(events.map((type) => ({ type, data: { threshold: 80, usedUnits: 800 } })));
 });
