@@ -1,5 +1,6 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
+import type { Doc } from "./_generated/dataModel";
 import { serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
 import { requireCustomer } from "./lib/principal";
 import { findStripeAccount, nextCursor } from "./lib/lookups";
@@ -8,7 +9,6 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "./model/customers/changeEffects";
-import { accountsWithoutSubscription } from "./model/customers/withoutSubscription";
 import {
   customerArgs,
   deleteCustomer,
@@ -21,7 +21,16 @@ import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { cacheBustingArgs } from "./tables/validators";
 import { readBoundedPage } from "./lib/pagination";
-import { matchingAccounts, TERMS_READ_MAX } from "./model/dashboard/customerList";
+import {
+  customerPageValidator,
+  customerRowValidator,
+  filteredCustomers,
+  listArgs,
+  listCustomers,
+  standingOf,
+  TERMS_READ_MAX,
+} from "./model/dashboard/customerList";
+import { findRollup } from "./model/records/customerIndex";
 
 export const experimental_reuseContext = true;
 
@@ -54,25 +63,40 @@ export const get = serviceQuery({
   },
 });
 
-/** Lists customers, sorted by external id. With `query`, they are sorted by the text that matched. */
+const { only, plan, version } = listArgs;
+const pageArgs = {
+  cursor: v.nullable(v.string()),
+  limit: v.number(),
+  query: v.optional(v.string()),
+  only,
+  plan,
+  version,
+  ...cacheBustingArgs,
+};
+
+/** Lists customers, sorted by external id. With `query`, they are sorted by the text that matched, and with a filter newest first. */
 export const list = serviceQuery({
-  args: {
+  args: pageArgs,
+  returns: v.object({
+    customers: v.array(
+      customerValidator.extend(customerRowValidator.pick("status", "stage", "planVersion").fields),
+    ),
     cursor: v.union(v.string(), v.null()),
-    limit: v.number(),
-    query: v.optional(v.string()),
-    only: v.optional(v.union(v.literal("no_subscription"), v.literal("uninvoiced"))),
-    ...cacheBustingArgs,
-  },
-  returns: v.object({ customers: v.array(customerValidator), cursor: v.union(v.string(), v.null()) }),
-  handler: async (ctx, { cursor, limit, query = "", only }) => {
-    const linked = query.trim().startsWith("cus_") ? await findStripeAccount(ctx, query.trim()) : null;
-    if (linked !== null) return { customers: [await viewCustomer(ctx, linked, Date.now())], cursor: null };
-    if (query.trim() !== "" || only !== undefined) {
-      const accounts =
-        only === undefined ? matchingAccounts(ctx, query) : await accountsWithoutSubscription(ctx, only);
-      if (accounts === null) return { customers: [], cursor: null };
-      const matches = accounts.map(async (account) =>
-        account.externalId === undefined ? null : await viewCustomer(ctx, account, Date.now()),
+  }),
+  handler: async (ctx, { cursor, limit, query = "", ...filter }) => {
+    const view = async (account: Doc<"accounts">, row?: Doc<"customerRollups"> | null) => ({
+      ...(await viewCustomer(ctx, account, Date.now())),
+      ...standingOf(row ?? (await findRollup(ctx, account._id))),
+    });
+    const text = query.trim();
+    const isFiltered = (filter.only ?? filter.plan ?? filter.version) !== undefined;
+    const linked = text.startsWith("cus_") && !isFiltered ? await findStripeAccount(ctx, text) : null;
+    if (linked !== null) return { customers: [await view(linked)], cursor: null };
+    if (text !== "" || isFiltered) {
+      const listed = await filteredCustomers(ctx, { ...filter, text });
+      if (listed === null) return { customers: [], cursor: null };
+      const matches = listed.map(async ({ account, row }) =>
+        account.externalId === undefined ? null : await view(account, row),
       );
       const found = await readBoundedPage(matches, {
         cursor,
@@ -85,9 +109,15 @@ export const list = serviceQuery({
       .query("accounts")
       .withIndex("by_external_id", (q) => q.gt("externalId", ""))
       .paginate({ numItems: limit, cursor });
-    const customers = await Promise.all(page.page.map((account) => viewCustomer(ctx, account, Date.now())));
-    return { customers, cursor: nextCursor(page) };
+    return { customers: await Promise.all(page.page.map((each) => view(each))), cursor: nextCursor(page) };
   },
+});
+
+/** Lists the rows of the dashboard's customer list, for the CSV. */
+export const listRows = serviceQuery({
+  args: pageArgs,
+  returns: customerPageValidator,
+  handler: (ctx, { limit, query, ...filter }) => listCustomers(ctx, { ...filter, text: query }, limit),
 });
 
 export const remove = serviceMutation({

@@ -4,7 +4,7 @@ import { findAccountByExternalId } from "../lib/lookups";
 import { changeCustomer } from "../model/customers/changeEffects";
 import { warningValidator } from "../model/customers/changeWarnings";
 import { newCustomerErrors } from "../../lib/rules/dashboard/new-customer";
-import { customerRowValidator, listArgs, listCustomers } from "../model/dashboard/customerList";
+import { customerPageValidator, listArgs, listCustomers } from "../model/dashboard/customerList";
 
 export const experimental_reuseContext = true;
 
@@ -14,7 +14,7 @@ const EXPORT_PAGE = 500;
 export const list = operatorQuery({
   allowReadOnly: true,
   args: { ...listArgs, isExport: v.optional(v.boolean()) },
-  returns: v.object({ customers: v.array(customerRowValidator), cursor: v.nullable(v.string()) }),
+  returns: customerPageValidator,
   handler: (ctx, { isExport, ...args }) => listCustomers(ctx, args, isExport ? EXPORT_PAGE : PAGE),
 });
 

@@ -14,6 +14,7 @@ import { findAccount, runningJobs } from "../lib/lookups";
 import { jobViewValidator, providerValidator } from "../../lib/rules/gate/validators";
 import { cacheBustingArgs, limitUnitsValidator, notFoundValidator } from "../tables/validators";
 import { summaryOf } from "../model/accounts/summaries";
+import { stageValidator } from "../../lib/rules/dashboard/customer-filters";
 import { limitUsageValidator, statusValidator } from "../../lib/rules/dashboard/limit-status";
 import { planOf } from "../model/customers/view";
 import { requireOpenAccount } from "../model/customers/openAccount";
@@ -25,7 +26,7 @@ import {
 } from "../model/customers/overrides";
 import { overdueValidator, readOverdue } from "../model/gate/overdue";
 import { cyclesBackTo, firstCycleOf } from "../model/statements/entrySearch";
-import { readCustomerStatus } from "../model/dashboard/customerStatus";
+import { readCustomerStatus, readStage } from "../model/dashboard/customerStatus";
 
 export const experimental_reuseContext = true;
 
@@ -169,6 +170,7 @@ export const standing = operatorQuery({
   returns: v.union(
     v.object({
       status: statusValidator,
+      stage: v.optional(stageValidator),
       gauge: v.union(limitUsageValidator, v.null()),
       changesAtMs: v.number(),
       planKey: v.nullable(v.string()),
@@ -183,7 +185,8 @@ export const standing = operatorQuery({
     const { status, gauge, endsMs } = await readCustomerStatus(state);
     const changesAtMs = endsMs.reduce((a, b) => Math.min(a, b), state.cycle.endMs);
     const overrides = await readOverrides(ctx, account);
-    return { status, gauge, changesAtMs, planKey: await planOf(ctx, account), overrides };
+    const stage = await readStage(state);
+    return { status, stage, gauge, changesAtMs, planKey: await planOf(ctx, account), overrides };
   },
 });
 

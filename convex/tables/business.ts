@@ -1,6 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 // scripts/stack/release.ts loads this file in Node, which needs the extensions.
+import { stageValidator } from "../../lib/rules/dashboard/customer-filters.ts";
 import { limitUsageValidator, statusValidator } from "../../lib/rules/dashboard/limit-status.ts";
 import { callCountValidator } from "../../lib/rules/dashboard/margin.ts";
 import { totalsValidator, usageDayValidator } from "../../lib/rules/dashboard/totals.ts";
@@ -11,6 +12,9 @@ const nullableString = v.union(v.string(), v.null());
 /** What the rollup computes for one customer. */
 export const figureFields = {
   status: statusValidator,
+  stage: v.optional(stageValidator),
+  /** The version of its plan that a Stripe subscriber has. */
+  planVersion: v.optional(v.number()),
   gauge: v.union(limitUsageValidator, v.null()),
   /** The customer's part of the installation's totals. */
   totals: totalsValidator,
@@ -102,7 +106,11 @@ export const dashboardTables = {
     .index("by_plan_newest", ["planKey", "status", "createdAtMs"])
     .index("by_plan_name", ["planKey", "status", "sortName"])
     .index("by_plan_charges", ["planKey", "status", "amount", "usedUnits"])
-    .index("by_plan_limit", ["planKey", "status", "share"]),
+    .index("by_plan_limit", ["planKey", "status", "share"])
+    // These filters have one order, because every write updates every index.
+    .index("by_stage", ["stage", "createdAtMs"])
+    .index("by_plan_stage", ["planKey", "stage", "createdAtMs"])
+    .index("by_plan_version", ["planKey", "planVersion", "status", "createdAtMs"]),
 
   /** One row per statement whose cycle has usage, fees or packs. */
   statementRollups: defineTable({

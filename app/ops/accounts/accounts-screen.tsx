@@ -1,9 +1,11 @@
 "use client";
 
+import { useQuery } from "convex/react";
 import { Pencil, Users } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
+import { type CustomerFilter, isSortable } from "../../../lib/rules/dashboard/customer-filters.ts";
 import { filterBy, FilteredList } from "../../components/lists/filtered-list.tsx";
 import { optionsOf } from "../../components/lists/list-controls.tsx";
 import { Panel, ScreenHeader } from "../../components/ui/panel.tsx";
@@ -27,14 +29,18 @@ import { ExportCustomers } from "./export-customers.tsx";
 
 const FILTERS = {
   all: "All statuses",
-  blocked: "Blocked",
-  near: "Near limit",
+  trial: "On a trial",
+  canceled: "Canceled or canceling",
   overdue: "Overdue",
+  stopped: "Stopped for debt",
+  blocked: "Blocked",
+  running_out: "About to run out",
+  near: "Near limit",
   no_plan: "No allowance",
   no_subscription: "Paid plan, no subscription",
   uninvoiced: "Paid plan, not invoiced",
   deleted: "Deleted",
-} as const;
+} as const satisfies Record<CustomerFilter | "all", string>;
 
 const SORTS = {
   newest: "Newest first",
@@ -61,21 +67,27 @@ const columnsOf = (
   },
   {
     name: "Plan",
-    cell: (row) =>
-      row.canChangePlan && onChangePlan !== null ? (
-        <button
-          type="button"
-          title="Change plan"
-          onClick={() => onChangePlan(row)}
-          className="inline-flex min-h-6 cursor-pointer items-center gap-1.5 text-left hover:text-accent"
-        >
-          {planName(row.planKey)}
-          <Pencil aria-hidden className="size-3 shrink-0 text-muted" />
-          <span className="sr-only">: change plan</span>
-        </button>
-      ) : (
-        planName(row.planKey)
-      ),
+    cell: (row) => (
+      <>
+        {row.canChangePlan && onChangePlan !== null ? (
+          <button
+            type="button"
+            title="Change plan"
+            onClick={() => onChangePlan(row)}
+            className="inline-flex min-h-6 cursor-pointer items-center gap-1.5 text-left hover:text-accent"
+          >
+            {planName(row.planKey)}
+            <Pencil aria-hidden className="size-3 shrink-0 text-muted" />
+            <span className="sr-only">: change plan</span>
+          </button>
+        ) : (
+          planName(row.planKey)
+        )}
+        {row.planVersion !== undefined && (
+          <span className="block text-xs text-muted">Version {row.planVersion}</span>
+        )}
+      </>
+    ),
   },
   { name: "Nearest limit", isWide: true, cell: ({ gauge }) => <LimitUsageBar gauge={gauge} /> },
   { name: "Status", cell: (row) => <StatusAndDebt row={row} /> },
@@ -95,12 +107,24 @@ export function AccountsScreen(): ReactNode {
   const [text, setText] = useTextFilter();
   const [only, setOnly] = useFilter("only", FILTERS, "all");
   const [plan, setPlan] = useTextFilter("plan");
+  const [versionText, setVersion] = useTextFilter("version");
   const [sort, setSort] = useFilter("sort", SORTS, "newest");
   const plans = usePlans() ?? [];
   const [changing, setChanging] = useState<CustomerRow>();
   const isReadOnly = useIsReadOnly();
   const columns = columnsOf(usePlanName(), isReadOnly ? null : setChanging);
-  const filter = { text, sort, ...(only !== "all" && { only }), ...(plan !== "" && { plan }) };
+  const version = plan !== "" && /^[1-9]\d*$/.test(versionText) ? Number(versionText) : undefined;
+  const filter = { text, sort, only: only === "all" ? undefined : only, plan: plan || undefined, version };
+  const isLocalPlan = plans.some(({ key }) => key === plan);
+  const versions = useQuery(api.dashboard.plan.versionNumbers, isLocalPlan ? { key: plan } : "skip") ?? [];
+  const versionOptions = [
+    ["", "All versions"] as const,
+    ...versions.map((each) => [String(each), `Version ${each}`] as const),
+  ];
+  const choosePlan = (key: string): void => {
+    setVersion("");
+    setPlan(key);
+  };
   const list = useList(api.dashboard.customerList.list, filter);
   const planOptions = [["", "All plans"] as const, ...plans.map(({ key, name }) => [key, name] as const)];
   return (
@@ -127,10 +151,12 @@ export function AccountsScreen(): ReactNode {
           }}
           filters={[
             filterBy("Status", optionsOf(FILTERS), only, setOnly),
-            ...(plans.length > 0 ? [filterBy("Plan filter", planOptions, plan, setPlan)] : []),
-            // Hide the sort control where the order is fixed: search results are ordered by the matched text, and
-            // customers without a subscription newest first.
-            ...(text === "" && only !== "no_subscription" && only !== "uninvoiced"
+            ...(plans.length > 0 ? [filterBy("Plan filter", planOptions, plan, choosePlan)] : []),
+            ...(versions.length > 1 || version !== undefined
+              ? [filterBy("Version filter", versionOptions, versionText, setVersion)]
+              : []),
+            // Hide the sort control where the order is fixed. Search results are ordered by the matched text.
+            ...(text === "" && isSortable(filter.only, version)
               ? [{ ...filterBy("Sort by", optionsOf(SORTS), sort, setSort), isActive: false }]
               : []),
           ]}

@@ -8,6 +8,7 @@ import type { CustomerRow } from "../../../convex/model/dashboard/customerList.t
 import { soldFeatureOf } from "../../../lib/rules/billing/features.ts";
 import { formatMoney, formatTotal } from "../../../lib/rules/billing/money.ts";
 import { totalsText } from "../../../lib/rules/billing/totals-text.ts";
+import type { Stage } from "../../../lib/rules/dashboard/customer-filters.ts";
 import {
   type CustomerStatus,
   type LimitUsage,
@@ -40,22 +41,37 @@ const STATUS_LOOKS: Readonly<Record<CustomerStatus, readonly [name: string, tone
   over_limit: ["Over limit", "bad"],
   at_limit: ["At limit", "bad"],
   near_limit: ["Near limit", "warn"],
+  near_included: ["Near overage", "warn"],
   no_plan: ["No allowance", "neutral"],
   active: ["Active", "good"],
   deleted: ["Deleted", "neutral"],
   merged: ["Merged", "neutral"],
 };
 
-export function StatusBadge({ status }: { status: CustomerStatus | null }): ReactNode {
+const STAGE_NAMES: Readonly<Record<Stage, string>> = {
+  trial: "Trial",
+  trial_canceling: "Trial, canceling",
+  canceling: "Canceling",
+  canceled: "Canceled",
+};
+
+/** A stage takes the place of a status that says no more than it does. */
+export function StatusBadge({ status, stage }: { status: CustomerStatus | null; stage?: Stage }): ReactNode {
   if (status === null) return <span className="text-muted">Not calculated</span>;
   const [name, tone] = STATUS_LOOKS[status];
-  return <Badge tone={tone}>{name}</Badge>;
+  if (stage === undefined) return <Badge tone={tone}>{name}</Badge>;
+  return (
+    <span className="inline-flex flex-wrap gap-1">
+      <Badge tone={stage === "trial" ? "accent" : "neutral"}>{STAGE_NAMES[stage]}</Badge>
+      {status !== "active" && status !== "no_plan" && <Badge tone={tone}>{name}</Badge>}
+    </span>
+  );
 }
 
-export function StatusAndDebt({ row: { status, overdue } }: { row: CustomerRow }): ReactNode {
+export function StatusAndDebt({ row: { status, stage, overdue } }: { row: CustomerRow }): ReactNode {
   return (
     <>
-      <StatusBadge status={status} />
+      <StatusBadge status={status} stage={stage} />
       {overdue && (
         <span className="mt-1 block text-xs text-muted">
           {totalsText(overdue.debt) || "An invoice"} unpaid
@@ -124,9 +140,17 @@ export function LimitUsageText({ gauge }: { gauge: LimitUsage | null }): ReactNo
 }
 
 export function formatLimitUsage(gauge: LimitUsage, unit: Unit): string {
-  const { kind, usedUnits, limitUnits, cap } = gauge;
+  const { kind, usedUnits, limitUnits, cap, included } = gauge;
   const figure = (units: number): string => formatFigure(units, displayOf(unit), "used");
   const used = formatAmount(usedUnits, unit, "used");
+  if (included !== undefined) {
+    const { units, prepaidUnits } = included;
+    return [
+      `${figure(included.usedUnits)} of ${figure(units)} included ${nameOfUnit(unit)}`,
+      ...(usedUnits > included.usedUnits ? [`${figure(usedUnits)} used in all`] : []),
+      ...(prepaidUnits > 0 ? [`${figure(prepaidUnits)} prepaid left`] : []),
+    ].join(", ");
+  }
   if (limitUnits === null) return `${used}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
   if (gauge.overdrawnUnits !== undefined)
     return `${used}, ${figure(gauge.overdrawnUnits)} over the limit, ${figure(limitUnits - usedUnits)} prepaid left`;
@@ -140,14 +164,16 @@ export function formatLimitUsage(gauge: LimitUsage, unit: Unit): string {
 
 export function LimitUsageBar({ gauge }: { gauge: LimitUsage | null }): ReactNode {
   if (gauge === null) return <span className="text-muted">None</span>;
-  const { usedUnits, limitUnits } = gauge;
+  const { usedUnits } = gauge.included ?? gauge;
+  const limitUnits = gauge.included?.units ?? gauge.limitUnits;
+  const share = gauge.included ? usedUnits / gauge.included.units : usedShareOf(gauge);
   return (
     <span className="flex max-w-72 flex-col gap-1 tabular-nums">
       <LimitUsageText gauge={gauge} />
       {limitUnits !== null && (
         <MeterBar
           isSmall
-          label={`${Math.round(100 * Math.min(1, usedShareOf(gauge)))}% used`}
+          label={`${Math.round(100 * Math.min(1, share))}% used`}
           whole={limitUnits}
           parts={[{ name: "used", units: usedUnits, look: usedSegmentStyle(usedShareOf(gauge) >= 1) }]}
         />

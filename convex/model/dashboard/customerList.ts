@@ -1,10 +1,11 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
+import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { CUSTOMER_FILTERS, selectionOf, stageValidator } from "../../../lib/rules/dashboard/customer-filters";
 import {
   type CustomerStatus,
   limitUsageValidator,
-  STATUS_GROUPS,
   statusValidator,
 } from "../../../lib/rules/dashboard/limit-status";
 import {
@@ -17,6 +18,7 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { readBoundedPage } from "../../lib/pagination";
+import { refuse } from "../../lib/refuse";
 import schema from "../../schema";
 import { accountsWithoutSubscription } from "../customers/withoutSubscription";
 import { overdueValidator, readOverdue } from "../gate/overdue";
@@ -56,6 +58,8 @@ export const customerRowValidator = v.object({
   createdAtMs: v.number(),
   /** Null until the first rollup of the customer. */
   status: v.union(statusValidator, v.null()),
+  stage: v.optional(stageValidator),
+  planVersion: v.optional(v.number()),
   gauge: v.union(limitUsageValidator, v.null()),
   charges: amountsValidator,
   isUnpriced: v.boolean(),
@@ -66,21 +70,23 @@ export type CustomerRow = Infer<typeof customerRowValidator>;
 
 export const listArgs = {
   text: v.optional(v.string()),
-  only: v.optional(
-    v.union(
-      v.literal("blocked"),
-      v.literal("near"),
-      v.literal("overdue"),
-      v.literal("no_plan"),
-      v.literal("no_subscription"),
-      v.literal("uninvoiced"),
-      v.literal("deleted"),
-    ),
-  ),
+  only: v.optional(literals(...CUSTOMER_FILTERS, "deleted")),
   plan: v.optional(v.string()),
+  version: v.optional(v.number()),
   sort: v.optional(v.union(v.literal("newest"), v.literal("name"), v.literal("charges"), v.literal("limit"))),
   cursor: nullableString,
 };
+type Filter = Omit<ObjectType<typeof listArgs>, "cursor">;
+
+export const customerPageValidator = v.object({
+  customers: v.array(customerRowValidator),
+  cursor: nullableString,
+});
+
+interface Listed {
+  readonly account: Doc<"accounts">;
+  readonly row: Rollup | null;
+}
 
 export function viewRows(ctx: Reader, rows: readonly Rollup[]): Promise<CustomerRow[]> {
   return Promise.all(
@@ -90,12 +96,17 @@ export function viewRows(ctx: Reader, rows: readonly Rollup[]): Promise<Customer
   );
 }
 
+export function standingOf(row: Rollup | null): Pick<CustomerRow, "status" | "stage" | "planVersion"> {
+  if (row === null || Object.keys(row.totals.counts).every((key) => key === "failed"))
+    return { status: null };
+  return { status: row.status, stage: row.stage, planVersion: row.planVersion };
+}
+
 async function viewRow(ctx: Reader, account: Doc<"accounts">, row: Rollup | null): Promise<CustomerRow> {
   const { _id: id, email, externalId = null, createdAtMs } = account;
   const { planKey = null, gauge = null, usedUnits = 0 } = row ?? {};
   const { charges = {}, counts = {} } = row?.totals ?? {};
-  const status = row === null || Object.keys(counts).every((key) => key === "failed") ? null : row.status;
-  const figures = { status, gauge, charges, isUnpriced: "unpriced" in counts, usedUnits };
+  const figures = { ...standingOf(row), gauge, charges, isUnpriced: "unpriced" in counts, usedUnits };
   // Neither the debt nor the time of the stop depends on the present time.
   const overdue = await readOverdue(ctx, account, 0);
   const canChangePlan = externalId !== null && !hasExternalProvider(account);
@@ -147,48 +158,85 @@ export function matchingAccounts(ctx: Reader, text: string): QueryStream<Doc<"ac
     });
 }
 
-/** Lists customers without a subscription. It reads accounts instead of rollups, so it supports only one sort order. */
-async function listWithoutSubscription(
-  ctx: Reader,
-  { only, text, plan }: { only: "no_subscription" | "uninvoiced"; text: string; plan: string | undefined },
-  size: { cursor: string | null; numItems: number },
-): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
-  const accounts = await accountsWithoutSubscription(ctx, only, plan);
-  if (accounts === null) return { customers: [], cursor: null };
-  const start = normalizeSearchText(text);
-  const rows = accounts.map(async (account) =>
-    searchTermsOf(account).some((term) => term.startsWith(start))
-      ? await viewRow(ctx, account, await findRollup(ctx, account._id))
+/** Streams the rollups of the narrowest index for a filter. Only a stage beside a version leaves rows to be skipped. */
+function indexedRollups(ctx: Reader, { only, plan, version, sort = "newest" }: Filter): QueryStream<Rollup> {
+  const { statuses, stages } = selectionOf(only);
+  const rows = stream(ctx.db, schema).query("customerRollups");
+  const ofStages = stages?.map((stage) =>
+    plan === undefined
+      ? rows.withIndex("by_stage", (q) => q.eq("stage", stage))
+      : rows.withIndex("by_plan_stage", (q) => q.eq("planKey", plan).eq("stage", stage)),
+  );
+  if (ofStages === undefined && version === undefined) return sortedRollups(ctx, statuses, sort, plan);
+  const streams =
+    ofStages ??
+    statuses.map((status) =>
+      rows.withIndex("by_plan_version", (q) =>
+        q
+          .eq("planKey", plan ?? null)
+          .eq("planVersion", version)
+          .eq("status", status),
+      ),
+    );
+  return mergedStream(
+    streams.map((each) => each.order("desc")),
+    ["createdAtMs", "_creationTime", "_id"],
+  );
+}
+
+function isMatch(row: Rollup | null, { only, plan, version }: Filter): boolean {
+  const { statuses, stages } = selectionOf(only);
+  return (
+    (only === undefined || (row !== null && statuses.includes(row.status))) &&
+    (stages === undefined || stages.some((stage) => stage === row?.stage)) &&
+    (plan === undefined || row?.planKey === plan) &&
+    (version === undefined || row?.planVersion === version)
+  );
+}
+
+async function listedIfMatch(ctx: Reader, account: Doc<"accounts">, filter: Filter): Promise<Listed | null> {
+  const row = await findRollup(ctx, account._id);
+  return isMatch(row, filter) ? { account, row } : null;
+}
+
+/** Streams the customers that match a filter. Null if none can. Throws `invalid` for a version without a plan. */
+export async function filteredCustomers(ctx: Reader, filter: Filter): Promise<QueryStream<Listed> | null> {
+  const { text = "", only, plan, version } = filter;
+  if (version !== undefined && plan === undefined) refuse("invalid", "version needs a plan", "version");
+  if (only === "no_subscription" || only === "uninvoiced") {
+    const start = normalizeSearchText(text);
+    const accounts = await accountsWithoutSubscription(ctx, only, plan);
+    const ifNamed = async (account: Doc<"accounts">): Promise<Listed | null> =>
+      searchTermsOf(account).some((term) => term.startsWith(start))
+        ? await listedIfMatch(ctx, account, { version })
+        : null;
+    return accounts?.map(ifNamed) ?? null;
+  }
+  if (text.trim() !== "") return matchingAccounts(ctx, text).map((each) => listedIfMatch(ctx, each, filter));
+  return indexedRollups(ctx, filter).map(async (row) =>
+    isMatch(row, filter)
+      ? { account: must(await ctx.db.get(row.accountId), `${row._id} has no account`), row }
       : null,
   );
-  const page = await readBoundedPage(rows, { ...size, maximumRowsRead: TERMS_READ_MAX });
-  return { customers: page.rows, cursor: page.cursor };
 }
 
 export async function listCustomers(
   ctx: Reader,
-  { text = "", only, plan, sort = "newest", cursor }: ObjectType<typeof listArgs>,
+  { cursor, ...filter }: ObjectType<typeof listArgs>,
   numItems: number,
-): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
-  if (only === "no_subscription" || only === "uninvoiced")
-    return await listWithoutSubscription(ctx, { only, text, plan }, { cursor, numItems });
-  const statuses: readonly CustomerStatus[] = STATUS_GROUPS[only ?? "all"];
-  if (text.trim() === "") {
-    const page = await readBoundedPage(sortedRollups(ctx, statuses, sort, plan), { cursor, numItems });
-    return { customers: await viewRows(ctx, page.rows), cursor: page.cursor };
-  }
-  const wanted = async (account: Doc<"accounts">): Promise<CustomerRow | null> => {
-    const row = await findRollup(ctx, account._id);
-    const hasStatus = only === undefined || (row !== null && statuses.includes(row.status));
-    return hasStatus && (plan === undefined || row?.planKey === plan)
-      ? await viewRow(ctx, account, row)
-      : null;
-  };
-  const matches = matchingAccounts(ctx, text).map(wanted);
+): Promise<Infer<typeof customerPageValidator>> {
+  const matches = await filteredCustomers(ctx, filter);
+  if (matches === null) return { customers: [], cursor: null };
   const page = await readBoundedPage(matches, { cursor, numItems, maximumRowsRead: TERMS_READ_MAX });
-  if (page.rows.length > 0 || cursor !== null) return { customers: page.rows, cursor: page.cursor };
+  const { text = "", only } = filter;
   // If the search found nothing, look for an exact account id, provider id or email. This also finds deleted, merged
   // and lab accounts.
-  const named = await Promise.all((await findAccountsByIdOrEmail(ctx, text)).map(wanted));
-  return { customers: named.filter((row) => row !== null), cursor: page.cursor };
+  const isUnfound = text.trim() !== "" && page.rows.length === 0 && cursor === null;
+  const named =
+    isUnfound && only !== "no_subscription" && only !== "uninvoiced"
+      ? await findAccountsByIdOrEmail(ctx, text)
+      : [];
+  const found = [...page.rows, ...(await Promise.all(named.map((each) => listedIfMatch(ctx, each, filter))))];
+  const customers = found.flatMap((each) => (each === null ? [] : viewRow(ctx, each.account, each.row)));
+  return { customers: await Promise.all(customers), cursor: page.cursor };
 }

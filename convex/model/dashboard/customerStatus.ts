@@ -1,4 +1,6 @@
 import { hasExternalProvider, NO_PLAN_REASON } from "../../../lib/rules/billing/provider";
+import { isFreePlan } from "../../../lib/rules/billing/prices";
+import { type Stage, stageOf } from "../../../lib/rules/dashboard/customer-filters";
 import { dailyUsageAndLimit } from "../../../lib/rules/dashboard/daily-usage";
 import {
   type CustomerStatus,
@@ -9,6 +11,7 @@ import {
 } from "../../../lib/rules/dashboard/limit-status";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
+import { isOnFirstTrial } from "../../lib/subscribers";
 import { gatedFeatures } from "../catalog/features";
 import { overdueOf } from "../gate/overdue";
 import { type GateState, grantCountOf } from "../gate/state";
@@ -49,6 +52,7 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
       prepaidUsedUnits,
       isExhausted,
       prepaidLeftUnits: sumUnits(grants.map((grant) => ({ units: grant.units - grant.usedUnits }))),
+      included: today === null ? usage.included : null,
       hadGrants: grantCountOf(account, feature) > 0,
       caps: caps.map(({ freeUnits: _free, resetsAtMs: _resets, ...cap }) => cap),
     });
@@ -87,6 +91,23 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
   const debtStatus = overdue && (overdue.isBlocked ? "stopped" : "overdue");
   const status = debtStatus ?? (isPaused ? "paused" : limitStatus);
   return { status, gauge, balances, endsMs: endsMs.filter((endMs) => endMs !== null) };
+}
+
+/** A customer that the seller invoices has no subscription, so it cancels by moving to no plan. */
+export async function readStage(state: GateState): Promise<Stage | undefined> {
+  const { account } = state;
+  const { stripeSubscription: subscription, endedSubscription, hadFee, planChangedAtMs } = account;
+  if (closedStatusOf(account) !== null || hasExternalProvider(account)) return undefined;
+  const plan = await state.plan();
+  const hasLeftPlan = !plan && hadFee === true && planChangedAtMs !== undefined;
+  const hasLeftSubscription = endedSubscription !== undefined && (!plan || isFreePlan(plan));
+  return stageOf({
+    isOnTrial: isOnFirstTrial(account),
+    isEnding: subscription
+      ? subscription.cancelAtMs !== null
+      : account.nextPlanAtMs !== undefined && account.nextPlanKey === undefined,
+    hasLeft: subscription === undefined && (hasLeftPlan || hasLeftSubscription),
+  });
 }
 
 async function exceededQuantity(state: GateState): Promise<LimitUsage | null> {

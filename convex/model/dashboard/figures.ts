@@ -10,9 +10,10 @@ import {
 import { usageOf } from "../../../lib/rules/ledger/parts";
 import type { figureFields } from "../../tables/business";
 import type { BilledStatement } from "../statements/statement";
+import { boughtVersionOf } from "../catalog/keptTerms";
 import { mayHaveWaitingEdit } from "../catalog/termStart";
 import type { GateState } from "../gate/state";
-import { readCustomerStatus } from "./customerStatus";
+import { readCustomerStatus, readStage } from "./customerStatus";
 import { chargesOf, planRevenueOf, revenuePartsOf } from "./revenue";
 
 /** Computes one customer's dashboard figures, with the same code that its statement and the gate use. */
@@ -44,13 +45,16 @@ export async function readFigures(
   const counts = { [status]: "1", ...revenue.counts };
   const [largest] = sortLargestFirst(revenue.charges);
   const hasActivity = balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0 || each.isExhausted);
-  const isEditPending = mayHaveWaitingEdit(state.account, await state.plan(), state.cycle.startMs);
+  const plan = await state.plan();
+  const isEditPending = mayHaveWaitingEdit(state.account, plan, state.cycle.startMs);
   const changesMs =
     hasActivity || !isEmptyStatement(statement) || isEditPending || revenue.packs
       ? [...endsMs, state.cycle.endMs]
       : endsMs;
   return {
     status,
+    stage: await readStage(state),
+    planVersion: plan ? boughtVersionOf(state.account, plan) : undefined,
     gauge,
     totals: { ...revenue, prepaid, counts, ...withoutEmptyTotals({ plans: await planRevenueOf(state) }) },
     currency: largest?.[0] ?? null,

@@ -19,8 +19,11 @@ import { chargesOf, revenuePartsOf } from "./revenue";
  * cycle anchor (the time from which cycles are counted) or billing agreements change.
  */
 
-/** Increase this when a release changes what closed statements show, or the search terms. All are then computed again. */
-export const RULES_VERSION = 3;
+/**
+ * Increase this when a release changes what closed statements show, a customer's figures or the search terms. All are
+ * then computed again.
+ */
+export const RULES_VERSION = 4;
 
 type Progress = Infer<typeof cycleProgressValidator>;
 

@@ -66,6 +66,8 @@ export async function indexCustomer(
     status: closed ?? row?.status ?? "active",
     // Clear the most used limit of a deleted or merged account, because it names a person if it is a per-member cap.
     gauge: closed === null ? (row?.gauge ?? null) : null,
+    stage: closed === null ? row?.stage : undefined,
+    planVersion: planKeyOf(account) === row?.planKey ? row.planVersion : undefined,
     ...dueSince(row, changedAtMs),
   };
   if (row !== null) return await ctx.db.patch(row._id, listed);

@@ -4,17 +4,18 @@ import { capViewValidator } from "../gate/validators.ts";
 
 /** Determines how close a customer is to being refused. Holds are ignored, because they change within seconds. */
 
-/** A customer that has used this fraction of a limit or cap is `near_limit`. */
+/** A customer that has used this fraction of a limit or cap is `near_limit`, and of its included units `near_included`. */
 const NEAR_SHARE = 0.8;
 
 /** Most urgent first. */
-const STATUSES = [
+export const STATUSES = [
   "stopped",
   "overdue",
   "paused",
   "over_limit",
   "at_limit",
   "near_limit",
+  "near_included",
   "no_plan",
   "active",
   "deleted",
@@ -25,10 +26,22 @@ export const statusValidator = v.union(...STATUSES.map((status) => v.literal(sta
 
 /** The customer statuses that each filter of the customer list matches. */
 export const STATUS_GROUPS = {
-  all: ["stopped", "overdue", "paused", "over_limit", "at_limit", "near_limit", "no_plan", "active"],
+  all: [
+    "stopped",
+    "overdue",
+    "paused",
+    "over_limit",
+    "at_limit",
+    "near_limit",
+    "near_included",
+    "no_plan",
+    "active",
+  ],
   blocked: ["stopped", "paused", "over_limit", "at_limit"],
   near: ["near_limit"],
+  running_out: ["near_limit", "near_included"],
   overdue: ["stopped", "overdue"],
+  stopped: ["stopped"],
   no_plan: ["no_plan"],
   deleted: ["deleted"],
 } as const satisfies Record<string, readonly CustomerStatus[]>;
@@ -52,6 +65,8 @@ export const limitUsageValidator = v.object({
   overdrawnUnits: v.optional(v.number()),
   /** Units are left, but too few for the customer's requests. */
   isExhausted: v.optional(v.literal(true)),
+  /** Set if no limit is near, and the included units end first. `prepaidUnits` are left to be used after them. */
+  included: v.optional(v.object({ units: v.number(), usedUnits: v.number(), prepaidUnits: v.number() })),
 });
 export type LimitUsage = Infer<typeof limitUsageValidator>;
 
@@ -65,20 +80,26 @@ export interface FeatureBalance {
   readonly hadGrants: boolean;
   readonly caps: readonly (CapView & Pick<LimitUsage, "isExhausted">)[];
   readonly isExhausted?: true;
+  readonly included?: { readonly units: number; readonly usedUnits: number } | null;
 }
 
-/** Returns the limit or cap that is closest to refusing a request. Null if the customer has no allowance and no usage. */
+/**
+ * Returns the limit or cap that is closest to refusing a request. If none is near, included units compete with them.
+ * Null if the customer has no allowance and no usage.
+ */
 export function mostUsedLimit(balances: readonly FeatureBalance[]): LimitUsage | null {
   const [nearest] = balances
     .flatMap(limitUsagesOf)
     .toSorted(
       (a, b) =>
         Number(isSpent(b)) - Number(isSpent(a)) ||
-        usedShareOf(b) - usedShareOf(a) ||
-        b.usedUnits - a.usedUnits ||
+        byUse(a, b) ||
         Number(a.limitUnits === null) - Number(b.limitUnits === null),
     );
-  if (nearest !== undefined) return nearest;
+  if (nearest !== undefined) {
+    const included = limitStatusOf(nearest) === "active" ? balances.flatMap(includedUsageOf) : [];
+    return [...included, nearest].toSorted(byUse)[0] ?? nearest;
+  }
   const spent = balances.find(({ hadGrants }) => hadGrants);
   return spent === undefined
     ? null
@@ -87,6 +108,20 @@ export function mostUsedLimit(balances: readonly FeatureBalance[]): LimitUsage |
 
 /** An exhausted limit ranks above any cap, because the limit still blocks requests after the cap's window ends. */
 const isSpent = (gauge: LimitUsage): boolean => gauge.kind !== "cap" && usedShareOf(gauge) >= 1;
+
+const byUse = (a: LimitUsage, b: LimitUsage): number =>
+  usedShareOf(b) - usedShareOf(a) || b.usedUnits - a.usedUnits;
+
+/** Included units that end with the limit add nothing to it. */
+function includedUsageOf(balance: FeatureBalance): LimitUsage[] {
+  const { limitUnits, prepaidLeftUnits: prepaidUnits } = balance;
+  const { units = 0, usedUnits = 0 } = balance.included ?? {};
+  if (units === 0 || (typeof limitUnits === "number" && limitUnits <= units)) return [];
+  return limitUsagesOf({ ...balance, caps: [] }).map((gauge) => ({
+    ...gauge,
+    included: { units, usedUnits, prepaidUnits },
+  }));
+}
 
 function limitUsagesOf(balance: FeatureBalance): LimitUsage[] {
   const { feature, limitUnits: planUnits, prepaidUsedUnits, prepaidLeftUnits } = balance;
@@ -123,8 +158,15 @@ export function allowanceOf({ limitUnits, overdrawnUnits = 0 }: LimitUsage): num
   return limitUnits === null ? null : limitUnits - overdrawnUnits;
 }
 
-/** The fraction of the limit that is used: 1 at the limit, and more than 1 beyond it. */
+/**
+ * The fraction of the limit that is used: 1 at the limit, and more than 1 beyond it. Included units that are spent count
+ * as 0, because they refuse nothing and cannot run out any more.
+ */
 export function usedShareOf(gauge: LimitUsage | null): number {
+  if (gauge?.included) {
+    const { units, usedUnits, prepaidUnits } = gauge.included;
+    return usedUnits < units + prepaidUnits ? usedUnits / (units + prepaidUnits) : 0;
+  }
   if (gauge === null || gauge.limitUnits === null) return 0;
   if (gauge.isExhausted) return 1;
   return gauge.limitUnits === 0 ? 1 + gauge.usedUnits : gauge.usedUnits / gauge.limitUnits;
@@ -134,5 +176,6 @@ export function limitStatusOf(gauge: LimitUsage | null): CustomerStatus {
   if (gauge === null) return "no_plan";
   const share = usedShareOf(gauge);
   if (share >= 1) return share > 1 ? "over_limit" : "at_limit";
-  return share >= NEAR_SHARE ? "near_limit" : "active";
+  if (share < NEAR_SHARE) return "active";
+  return gauge.included ? "near_included" : "near_limit";
 }

@@ -63,7 +63,7 @@ test("iterates over all pages of a filtered list", async () => {
   for (const id of ids) await client.customers.getOrCreate(id);
   const found = [];
   for await (const customer of client.iterate("listCustomers", { query: "page_", limit: 2 })) {
-    expectTypeOf(customer).toEqualTypeOf<Customer>();
+    expectTypeOf(customer).toExtend<Customer>();
     found.push(customer.externalId);
   }
   expect(found).toEqual(ids);

@@ -32,3 +32,31 @@ test.each<[string, object, object, string, string]>([
   expect(gauge ? `${gauge.feature} ${gauge.kind} ${gauge.usedUnits}/${allowanceOf(gauge)}` : "").toBe(expected);
   expect(limitStatusOf(gauge)).toBe(status);
 });
+
+const priced = (usedUnits: number, fields: object = {}) => ({
+  limitUnits: null,
+  usedUnits,
+  included: { units: 1_200, usedUnits: Math.min(usedUnits, 1_200) },
+  ...fields,
+});
+
+// oxfmt-ignore
+test.each<[string, object, object, string, string | undefined]>([
+  ["just below 80%", priced(959), {}, "active", "tokens"],
+  ["at 80%", priced(960), {}, "near_included", "tokens"],
+  ["with one left", priced(1_199), {}, "near_included", "tokens"],
+  ["that are spent", priced(1_300), {}, "active", "tokens"],
+  ["that are spent, below a limit", priced(1_300, { limitUnits: 9_000 }), {}, "active", undefined],
+  ["below a far limit", priced(1_150, { limitUnits: 9_000 }), {}, "near_included", "tokens"],
+  ["that end with the limit", priced(1_150, { limitUnits: 1_200 }), {}, "near_limit", undefined],
+  ["before a large pack", priced(1_150, { prepaidLeftUnits: 500 }), {}, "active", "tokens"],
+  ["beside a near limit", priced(1_190), { limitUnits: 10, usedUnits: 8 }, "near_limit", undefined],
+  ["beside a reached cap", priced(1_190, cap(10)), {}, "at_limit", undefined],
+  ["beside another feature's overage", priced(5_000), priced(1_000), "near_included", "images"],
+])("included units %s", (_name, tokens, images, status, shown) => {
+  const gauge = mostUsedLimit([
+    { ...NOTHING, caps: [], feature: "images", ...images },
+    { ...NOTHING, caps: [], feature: "tokens", ...tokens },
+  ]);
+  expect([limitStatusOf(gauge), gauge?.included && gauge.feature]).toEqual([status, shown]);
+});
