@@ -4,6 +4,7 @@ import { useQuery } from "convex/react";
 import { KeyRound, Plus } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
+import { foldLetters } from "../../../lib/rules/dashboard/search-terms.ts";
 import { Button } from "../../components/ui/button.tsx";
 import { CheckboxField } from "../../components/ui/field.tsx";
 import { ListControls, SearchField } from "../../components/lists/list-controls.tsx";
@@ -29,7 +30,7 @@ export function KeysScreen() {
   const isAll = all !== "";
 
   const fits = ({ name, prefix, revokedAtMs }: KeyView) =>
-    (isAll || revokedAtMs === null) && `${name} ${prefix}`.toLowerCase().includes(text.toLowerCase());
+    (isAll || revokedAtMs === null) && foldLetters(`${name} ${prefix}`).includes(foldLetters(text));
   const shown = listed?.apiKeys.filter(fits);
   const canManage = useCanManageBilling();
   const make = canManage && (

@@ -2,7 +2,7 @@
 
 /**
  * The maximum number of words of a name that are indexed. Indexing several words lets a search match a word other than
- * the first.
+ * the first. Each further word doubles a name's terms.
  */
 const WORDS_MAX = 4;
 
@@ -30,20 +30,31 @@ const PLAIN_LETTERS: Readonly<Record<string, string>> = {
   þ: "th",
 };
 
-/** Normalizes text for search, so that case, accents, double quotes, parentheses and repeated spaces are ignored. */
-export function normalizeSearchText(text: string): string {
+/** Removes case and accents. */
+export function foldLetters(text: string): string {
   return text
     .normalize("NFKD")
     .toLowerCase()
-    .replaceAll(/[\u0300-\u036F]|["“”„«»()]/g, "")
-    .replaceAll(/\P{ASCII}/gu, (letter) => PLAIN_LETTERS[letter] ?? letter)
+    .replaceAll(/[\u0300-\u036F]/g, "")
+    .replaceAll(/\P{ASCII}/gu, (letter) => PLAIN_LETTERS[letter] ?? letter);
+}
+
+/** Normalizes text for search, so that case, accents, double quotes, parentheses and repeated spaces are ignored. */
+export function normalizeSearchText(text: string): string {
+  return foldLetters(text)
+    .replaceAll(/["“”„«»()]/g, "")
     .replaceAll(/\s+/g, " ")
     .trim();
 }
 
 export function searchTermsOf({ name, email, externalId }: Named): string[] {
   const words = normalizeSearchText(name).split(" ");
-  const names = words.slice(0, WORDS_MAX).map((_, index) => words.slice(index).join(" "));
+  // A search can leave out any of the first words, so "ann studio" finds "Ann Müller Studio".
+  const optional = words.splice(0, Math.min(WORDS_MAX, words.length) - 1);
+  const names = optional.reduceRight(
+    (ends, word) => [...ends.map((end) => `${word} ${end}`), ...ends],
+    [words.join(" ")],
+  );
   const address = normalizeSearchText(email ?? "");
   // A domain is typed with or without its "@".
   const domains = /@([^@]+)$/.exec(address) ?? [];
