@@ -14,6 +14,11 @@ const COLUMNS_MAX = 100;
 const CELLS_MAX = 3_000_000;
 const HEADER_WITHIN_ROWS = 50;
 const HEADER_WITHIN_CHARS = 64 * 1024;
+/** The first bytes of a ZIP archive, which .xlsx, .ods and .numbers files are, and of an .xls file. */
+const WORKBOOK_SIGNATURES = [
+  [0x50, 0x4b, 0x03, 0x04],
+  [0xd0, 0xcf, 0x11, 0xe0],
+];
 
 export interface SheetRow {
   /** The row number as a spreadsheet shows it: 1-based, and counting the header and empty rows. */
@@ -29,6 +34,8 @@ export interface Sheet {
 
 /** Reads a CSV file, detecting its separator and its header row. Throws `EncodingError` or `ImportError`. */
 export function readSheet(bytes: Uint8Array, charset?: string): Sheet {
+  if (WORKBOOK_SIGNATURES.some((signature) => signature.every((byte, index) => bytes[index] === byte)))
+    throw new ImportError("The file is a workbook, such as .xlsx, or a ZIP archive. Save its sheet as CSV.");
   const text = decodeText(bytes, charset).replaceAll(/\r\n?/g, "\n");
   const { delimiter, cells: header, row: headerRow } = findHeader(text);
   checkCellCount(text, delimiter);

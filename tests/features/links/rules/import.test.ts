@@ -190,3 +190,15 @@ test.each([
     { expiresAtMs: Date.parse(expiry), createdAtMs: Date.UTC(2026, 2, 31) },
   ]);
 });
+
+test.each([
+  [".xlsx", [0x50, 0x4b, 0x03, 0x04, 0x14, 0xff]],
+  [".xls", [0xd0, 0xcf, 0x11, 0xe0, 0xa1, 0xb1]],
+])("an %s file is refused as a workbook, in any encoding", (_name, bytes) => {
+  for (const charset of [undefined, "windows-1252"])
+    expect(() => readSheet(new Uint8Array(bytes), charset)).toThrow(/workbook/);
+});
+
+test("a CSV file that starts with PK is no workbook", () => {
+  expect(readSheet(new TextEncoder().encode("PK,url\n1,https://example.com")).rows).toHaveLength(1);
+});
