@@ -10,7 +10,7 @@ type Line = Record<"feature" | "reconciliation", string> &
   Record<
     "plan" | "currency" | "unitPrice" | "amount" | "correctionAmount" | "projectedAmount" | "total",
     string | null
-  > & { providerUnits: number | null };
+  > & { providerUnits: number | null; display?: { decimals: number } };
 
 interface Statement {
   readonly cycle: Cycle;
@@ -94,42 +94,49 @@ const CUSTOMER_COLUMNS: Readonly<Record<string, (row: CustomerStatement) => Cell
 /** These come last, so that programs that read columns by position keep working. */
 const CONTACT_COLUMNS: typeof CUSTOMER_COLUMNS = { name: (row) => row.name, email: (row) => row.email };
 
+/** The last column of every file. With 3, a usage line's 1,500 units are shown as 1.5. Its `unitPrice` is for one unit. */
+const SCALE_COLUMN = "decimals";
+const scaleOf = ({ type, display }: Row): Cell => (type === "usage" ? (display?.decimals ?? 0) : null);
+
 const CUSTOMER_NAMES = [CUSTOMER_COLUMNS, COLUMNS, CONTACT_COLUMNS].flatMap((each) => Object.keys(each));
-export const CUSTOMER_CSV_HEADER = csvRow(CUSTOMER_NAMES);
+export const CUSTOMER_CSV_HEADER = csvRow([...CUSTOMER_NAMES, SCALE_COLUMN]);
 /** Only the list of all customers has costs, because a seller may pass one customer's file on. */
-export const LIST_CSV_HEADER = csvRow([...CUSTOMER_NAMES, "modelCost", "margin"]);
+export const LIST_CSV_HEADER = csvRow([...CUSTOMER_NAMES, "modelCost", "margin", SCALE_COLUMN]);
 
 const cellsOf = <Each>(
   columns: Readonly<Record<string, (row: Each) => Cell | undefined>>,
   row: Each,
 ): Cell[] => Object.values(columns).map((cellOf) => cellOf(row) ?? null);
 
-function customerCellsOf(each: CustomerStatement): Cell[][] {
-  return rowsOf(each).map((row) => [
-    ...cellsOf(CUSTOMER_COLUMNS, each),
-    ...cellsOf(COLUMNS, row),
-    ...cellsOf(CONTACT_COLUMNS, each),
-  ]);
+function customerCellsOf(each: CustomerStatement, row: Row): Cell[] {
+  return [...cellsOf(CUSTOMER_COLUMNS, each), ...cellsOf(COLUMNS, row), ...cellsOf(CONTACT_COLUMNS, each)];
 }
 
 export function customerStatementCsvRows(each: CustomerStatement): string {
-  return customerCellsOf(each).map(csvRow).join("");
+  return rowsOf(each)
+    .map((row) => csvRow([...customerCellsOf(each, row), scaleOf(row)]))
+    .join("");
 }
 
 /** A statement's cost and margin are on its first row only, so that their columns add up. */
 export function listedStatementCsvRows(
   each: CustomerStatement & { models?: Record<"cost" | "margin", string | null> },
 ): string {
-  return customerCellsOf(each)
-    .map((cells, index) => {
+  return rowsOf(each)
+    .map((row, index) => {
       const models = index === 0 ? each.models : undefined;
-      return csvRow([...cells, decimal(models?.cost), decimal(models?.margin)]);
+      return csvRow([
+        ...customerCellsOf(each, row),
+        decimal(models?.cost),
+        decimal(models?.margin),
+        scaleOf(row),
+      ]);
     })
     .join("");
 }
 
 /** One statement as CSV with a header row, for the customer's own download. */
 export function statementCsv(statement: Statement): string {
-  const rows = rowsOf(statement).map((row) => [statement.cycle.name, ...cellsOf(COLUMNS, row)]);
-  return [["cycle", ...Object.keys(COLUMNS)], ...rows].map(csvRow).join("");
+  const rows = rowsOf(statement).map((row) => [statement.cycle.name, ...cellsOf(COLUMNS, row), scaleOf(row)]);
+  return [["cycle", ...Object.keys(COLUMNS), SCALE_COLUMN], ...rows].map(csvRow).join("");
 }

@@ -484,7 +484,7 @@ test("a statement shows its tiers, packages and fees, also as CSV", async () => 
     text
       .trim()
       .split("\r\n")
-      .map((row: string) => row.split(",").slice(-6, -3).join()),
+      .map((row: string) => row.split(",").slice(-7, -4).join()),
   ).toEqual(["type,seats,total", "usage,,105.00", "usage,,1.80", "fee,,10.00"]);
 });
 

@@ -899,7 +899,7 @@ test("the renewal is announced after eleven empty statements", { tags: ["slow"] 
 test("the CSV marks a yearly fee", () => {
   const csv: Step = async ({ own }) =>
     expect((await own("GET /usage/statement?format=csv")).text).toContain(
-      ",fee,,250.00,Yearly fee until 2027-11-01T00:00:00.000Z\r\n",
+      ",fee,,250.00,Yearly fee until 2027-11-01T00:00:00.000Z,\r\n",
     );
   return runStory(["", YEAR, [csv], plans]);
 });

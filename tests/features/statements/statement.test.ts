@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { openPricedProduct } from "../../helpers/pricing.ts";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openKindeLedger } from "../../helpers/kinde-ledger.ts";
@@ -45,7 +46,7 @@ test("a local plan prices and projects a cycle, and a later price change leaves 
   });
   const { text } = await ada("GET /usage/statement?cycle=2026-10&format=csv");
   expect(text.split("\r\n")[1]).toBe(
-    "2026-10,images,pro,3,0,EUR,0.1,0.3,0,3,0.3,kept_here,,0,0,usage,,0.30,",
+    "2026-10,images,pro,3,0,EUR,0.1,0.3,0,3,0.3,kept_here,,0,0,usage,,0.30,,0",
   );
 });
 
@@ -102,4 +103,20 @@ test("each Kinde agreement keeps its price, so its late usage cannot be carried 
     days: [{ units: { clicks: "12" } }],
     top: [{ planKey: "customer_pro_plan", gauge: { feature: "tokens", limitUnits: 100_000 } }],
   });
+});
+
+test("each CSV of a statement ends with the scale of its usage line", async () => {
+  const { operator, service, acme, use } = await openPricedProduct({
+    limits: { tokens: null },
+    currency: "USD",
+    prices: { tokens: "0.00002" },
+  });
+  await operator("PUT /features/tokens", { display: { decimals: 2 } });
+  await use(200_700);
+  const files = [
+    acme("GET /usage/statement?format=csv"),
+    service(`GET /accounts/${acme.accountId}/statement?format=csv`),
+    service("GET /statements?format=csv"),
+  ];
+  for (const { text } of await Promise.all(files)) expect(text).toMatch(/,decimals\r\n.*,200700,.*,2\r\n$/);
 });

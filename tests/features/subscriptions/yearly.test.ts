@@ -79,7 +79,7 @@ test("a year is charged once, and overage each month", { timeout: 120_000 }, asy
   }
   expect(invoiced()).toEqual([200, 25, 5]);
   expect((await acme.own("GET /usage/statement?format=csv")).text).toContain(
-    ",fee,,16.67,A twelfth of a yearly fee\r\n",
+    ",fee,,16.67,A twelfth of a yearly fee,\r\n",
   );
   for (let month = 2; month < 13; month += 1) await renew();
   expect(charged(invoiced())).toEqual([200, 25, 5, 200]);

@@ -153,7 +153,8 @@ const statementQuery = entriesQuery.pick({ cycle: true }).extend({
   format: z.enum(["json", "csv"]).optional().describe("Defaults to the Accept header, else JSON"),
 });
 const texts = {
-  "text/csv": "One row per usage line, fee and adjustment. The reason column also marks a yearly fee",
+  "text/csv":
+    "One row per usage line, fee and adjustment. The reason column also marks a yearly fee. decimals is the feature's display.decimals: units and unitPrice are not scaled by it",
 };
 
 function wantsCsv({ format }: z.output<typeof statementQuery>, headers: PlainRequest["headers"]): boolean {

@@ -95,11 +95,11 @@ test("a month's statements and their CSV have cost and margin, also once they ar
   const lines: string[] = (await operator("GET /statements?cycle=2026-10&format=csv")).text.split("\r\n");
   const costs = lines
     .filter((line) => /^accountId,|,bad,/.test(line))
-    .map((line) => line.split(",").slice(-2));
+    .map((line) => line.split(",").slice(-3));
   expect(costs).toEqual([
-    ["modelCost", "margin"],
-    ["27", "-4.3"],
-    ["", ""],
+    ["modelCost", "margin", "decimals"],
+    ["27", "-4.3", "0"],
+    ["", "", ""],
   ]);
   expect(
     (await operator(`GET /accounts/${bad.accountId}/statement?cycle=2026-10&format=csv`)).text,
