@@ -6,15 +6,22 @@ export function OwnerLink({
   account,
   none = "No account",
   tab,
+  statement,
 }: {
   account: { readonly id: string; readonly name: string } | null;
   none?: string;
   tab?: string;
+  /** The cycle whose statement the link opens. */
+  statement?: string;
 }) {
   if (account === null) return <span className="text-muted">{none}</span>;
+  const query = new URLSearchParams({
+    ...(tab && { tab }),
+    ...(statement && { tab: "statement", statement }),
+  });
   return (
     <Link
-      href={`/ops/accounts/${account.id}${tab === undefined ? "" : `?tab=${tab}`}`}
+      href={`/ops/accounts/${account.id}${query.size === 0 ? "" : `?${query}`}`}
       prefetch={false}
       className={`${linkClass} block max-w-48 truncate`}
       title={account.name}

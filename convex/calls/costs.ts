@@ -4,6 +4,7 @@ import { operatorQuery } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { readRevenue } from "../model/dashboard/figures";
 import { countCalls, totalsWithCalls } from "../model/dashboard/modelCosts";
+import { findSummary } from "../model/dashboard/statementRollups";
 import { GateState } from "../model/gate/state";
 import { findRollup, findRollupState } from "../model/records/customerIndex";
 import { readBilledStatement } from "../model/statements/statement";
@@ -11,7 +12,7 @@ import { cacheBustingArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;
 
-/** Model cost and margin in current billing cycles. */
+/** Model cost and margin. */
 
 /** Returns the margin across all customers, or null until the rollup has computed every customer. */
 export const ofAll = operatorQuery({
@@ -44,5 +45,17 @@ export const ofCustomer = operatorQuery({
     const current = await readBilledStatement(ctx, account, undefined, state.nowMs);
     const totals = await readRevenue(state, current);
     return { ...marginOf(totalsWithCalls(current.statement, totals, counted)), cycleEndMs };
+  },
+});
+
+/** Returns the margin of one of a customer's earlier cycles, as of the last rollup. Null if that has no summary. */
+export const ofCycle = operatorQuery({
+  allowReadOnly: true,
+  args: { accountId: v.string(), cycle: v.string() },
+  returns: v.nullable(marginValidator),
+  handler: async (ctx, { accountId, cycle }) => {
+    const account = await findAccount(ctx, accountId);
+    const summary = account && (await findSummary(ctx, account._id, cycle));
+    return summary && marginOf(summary.totals);
   },
 });

@@ -110,13 +110,15 @@ export function usePlanName(): (planKey: string | null) => string {
 
 export function CustomerName({
   row,
+  statement,
 }: {
   row: Pick<CustomerRow, "id" | "name" | "email" | "externalId">;
+  statement?: string;
 }): ReactNode {
   const detail = [row.email, row.externalId].find((text) => text !== null && text !== row.name);
   return (
     <span className="block max-w-48 min-w-0">
-      <OwnerLink account={row} />
+      <OwnerLink account={row} statement={statement} />
       {detail != null && <span className="block truncate text-xs text-muted">{detail}</span>}
     </span>
   );

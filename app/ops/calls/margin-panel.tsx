@@ -8,6 +8,7 @@ import {
   type MarginExclusionReason,
   type Margin,
 } from "../../../lib/rules/dashboard/margin.ts";
+import { cycleMonth } from "../../components/billing/cycle-text.ts";
 import { ButtonLink } from "../../components/ui/button.tsx";
 import { formatCount, formatUnits } from "../../components/ui/format.ts";
 import { Figure, Figures, Panel } from "../../components/ui/panel.tsx";
@@ -37,17 +38,26 @@ export function BusinessMargin(): ReactNode {
 
 export function CustomerMargin({ accountId }: { accountId: string }): ReactNode {
   const figures = usePeriodQuery(api.calls.costs.ofCustomer, { accountId }, ({ cycleEndMs }) => cycleEndMs);
+  return <MarginOfCustomer {...{ accountId, figures }} period="this cycle" />;
+}
+
+export function EarlierCycleMargin({ accountId, cycle }: { accountId: string; cycle: string }): ReactNode {
+  const figures = useQuery(api.calls.costs.ofCycle, { accountId, cycle });
+  return <MarginOfCustomer {...{ accountId, figures }} period={`the ${cycleMonth(cycle)} cycle`} />;
+}
+
+function MarginOfCustomer(props: {
+  accountId: string;
+  figures: Margin | null | undefined;
+  period: string;
+}): ReactNode {
+  const { accountId, figures, period } = props;
   if (!figures?.calls) return null;
   const [exclusion] = figures.excluded;
   const note =
     exclusion !== undefined && `There is no margin, because this customer has ${REASONS[exclusion.reason]}.`;
   return (
-    <MarginPanel
-      figures={figures}
-      period="this cycle"
-      href={`/ops/calls?customer=${accountId}`}
-      note={note}
-    />
+    <MarginPanel figures={figures} period={period} href={`/ops/calls?customer=${accountId}`} note={note} />
   );
 }
 

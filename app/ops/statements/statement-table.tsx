@@ -34,7 +34,7 @@ function columnsOf(
   onView: (row: StatementRow) => void,
 ): Column<StatementRow>[] {
   return [
-    { name: "Customer", cell: ({ account }) => <CustomerName row={account} /> },
+    { name: "Customer", cell: ({ account, cycle }) => <CustomerName row={account} statement={cycle.name} /> },
     { name: "Plan", cell: ({ planKeys }) => planKeys.map(planName).join(", ") || "No plan" },
     { name: "Cycle (UTC)", cell: ({ cycle }) => cycleDates(cycle) },
     {

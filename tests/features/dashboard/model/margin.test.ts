@@ -179,3 +179,18 @@ test("after an upgrade there are no figures until earlier calls are counted", as
   expect(await query("calls/costs:ofAll")).toBeNull();
   expect(await all()).toMatchObject({ calls: 1, cost: "3", margin: { amount: "18" } });
 });
+
+test("a closed cycle keeps its own margin beside the open one", async () => {
+  const { join, all, query, backend } = await openBusiness();
+  const acme = await join("acme");
+  await acme.use({ model: use("3") });
+  backend.clock.setMs(backend.nowMs() + 35 * DAY_MS);
+  await acme.use({ model: use("7") });
+  await all();
+  const ofCycle = (cycle: string) => query("calls/costs:ofCycle", { accountId: acme.accountId, cycle });
+  expect([await ofCycle("2026-10"), await acme.margin(), await ofCycle("2026-09")]).toMatchObject([
+    { cost: "3" },
+    { cost: "7" },
+    null,
+  ]);
+});
