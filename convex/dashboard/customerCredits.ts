@@ -82,8 +82,9 @@ export const refundable = operatorQuery({
     await listRefundable(new AccountReader(ctx, await requireAccount(ctx, accountId), Date.now()), filter),
 });
 
+/** With `grantsClosedUnits`, the included units of a closed cycle also become a grant. */
 export const refund = operatorMutation({
-  args: { ...accountArg, entryId: v.string() },
+  args: { ...accountArg, entryId: v.string(), grantsClosedUnits: v.optional(v.boolean()) },
   returns: refundResultValidator,
   handler: (ctx, entry): Promise<RefundResult> =>
     ctx.runMutation(internal.model.operations.entryRefund.refund, { ...entry, actor: ctx.actor }),

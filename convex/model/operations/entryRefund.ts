@@ -2,9 +2,11 @@ import { v } from "convex/values";
 import { internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
 import { requireOpenAccount } from "../customers/openAccount";
+import { saveGrant } from "../gate/grants";
 import { inUnitOfWork } from "../gate/unitOfWork";
+import { readAccount } from "../pricing/reader";
 import { withRefundWindow } from "../records/archiveCut";
-import { isRefundable } from "../statements/refundable";
+import { closedUnitsOf, isRefundable } from "../statements/refundable";
 import { refundResultValidator } from "../usage/refundResult";
 import { reverseEntry } from "../usage/refunds";
 
@@ -15,14 +17,25 @@ export const experimental_reuseContext = true;
  * load the gate's write code.
  */
 export const refund = internalMutation({
-  args: { accountId: v.string(), entryId: v.string(), actor: v.string() },
+  args: {
+    accountId: v.string(),
+    entryId: v.string(),
+    actor: v.string(),
+    grantsClosedUnits: v.optional(v.boolean()),
+  },
   returns: refundResultValidator,
-  handler: async (ctx, { accountId, entryId, actor }) => {
+  handler: async (ctx, { accountId, entryId, actor, grantsClosedUnits }) => {
     const account = await requireOpenAccount(ctx, accountId);
     const id = ctx.db.normalizeId("entries", entryId);
     const entry = id === null ? null : await ctx.db.get(id);
     if (entry?.accountId !== account._id || !isRefundable(entry))
       return refuse("not_found", await withRefundWindow(ctx, "This customer has no such job or event"));
-    return await inUnitOfWork(ctx, account, Date.now(), (unit) => reverseEntry(unit, entry, actor));
+    const nowMs = Date.now();
+    const result = await inUnitOfWork(ctx, account, nowMs, (unit) => reverseEntry(unit, entry, actor));
+    const reader = await readAccount(ctx, account._id, nowMs);
+    const grant = { key: `refund_${entryId}`, feature: entry.feature, units: closedUnitsOf(reader, entry) };
+    if (grantsClosedUnits && grant.units > 0 && !result.replayed)
+      await saveGrant(ctx, reader.stored, grant, actor, nowMs);
+    return result;
   },
 });

@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 import { usageOf } from "../../../lib/rules/ledger/parts";
 import { eventEntryKey, eventKeyOf } from "../../../lib/rules/usage/event";
 import { kindUseFields } from "../../../lib/rules/usage/kinds";
+import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findJobByKey } from "../../lib/lookups";
@@ -32,20 +33,28 @@ export const refundableValidator = v.object({
   units: v.number(),
   atMs: v.number(),
   isRefunded: v.boolean(),
+  /** Its included units of a closed cycle, which a refund returns to that cycle. */
+  closedUnits: v.number(),
+  /** Whether the customer's plan rolls the feature's units over, so that `closedUnits` may still reach it. */
+  rollsOver: v.boolean(),
   modelName: v.union(v.string(), v.null()),
   charge: chargeValidator,
 });
+export type Refundable = Infer<typeof refundableValidator>;
 
 export const isRefundable = (entry: Doc<"entries">): boolean =>
   (entry.origin.kind === "job" || entry.origin.kind === "event") &&
   entry.budgetCycle !== null &&
   usageOf(entry) > 0;
 
+export const closedUnitsOf = ({ cycle }: AccountReader, entry: Doc<"entries">): number =>
+  entry.budgetCycle === cycle.name ? 0 : (entry.includedUnits ?? 0);
+
 /** Lists the jobs and events with exactly this key in any cycle. If `key` is empty, lists the newest ones in `cycle`. */
 export async function listRefundable(
   reader: AccountReader,
   { cycle, key }: { cycle: string; key: string },
-): Promise<Infer<typeof refundableValidator>[]> {
+): Promise<Refundable[]> {
   const { ctx } = reader;
   const accountId = reader.account._id;
   const found = key === "" ? await newestOf(ctx, accountId, cycle) : await withKey(ctx, accountId, key);
@@ -65,6 +74,8 @@ export async function listRefundable(
         units: usageOf(entry),
         atMs,
         isRefunded: charge.kind === "refunded",
+        closedUnits: closedUnitsOf(reader, entry),
+        rollsOver: getOwnProperty((await reader.plan())?.rollover, feature) !== undefined,
         modelName: entry.model?.name ?? job?.metadata?.["model"] ?? null,
         charge,
       };

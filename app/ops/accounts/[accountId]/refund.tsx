@@ -3,6 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
+import type { Refundable } from "../../../../convex/model/statements/refundable.ts";
 import { formatNamedAmount } from "../../../../lib/shared/unit-text.ts";
 import { cycleMonth } from "../../../components/billing/cycle-text.ts";
 import { useFeatureUnit } from "../../../components/billing/use-features.ts";
@@ -10,6 +11,8 @@ import { EntryKind } from "../../../components/entries/entry-list.tsx";
 import { Button } from "../../../components/ui/button.tsx";
 import { FormDialog, readFormText } from "../../../components/forms/form-dialog.tsx";
 import { SearchField } from "../../../components/lists/list-controls.tsx";
+import { CheckboxField } from "../../../components/ui/field.tsx";
+import { Notice } from "../../../components/ui/notice.tsx";
 import { Loading } from "../../../components/ui/states.tsx";
 import { LocalTimestamp } from "../../../components/ui/time.tsx";
 import { toast } from "../../../components/ui/toast.tsx";
@@ -46,9 +49,15 @@ export function RefundDialog(props: DialogProps & { isOpen: boolean; onClose: ()
 
   async function submit(form: FormData): Promise<string | null> {
     if (!form.has("entryId")) return "Select a job or event.";
-    const result = await refund({ accountId: props.accountId, entryId: readFormText(form, "entryId") });
+    const grantsClosedUnits = form.has("grantsClosedUnits");
+    const result = await refund({
+      accountId: props.accountId,
+      entryId: readFormText(form, "entryId"),
+      grantsClosedUnits,
+    });
     const amount = formatNamedAmount(result.refund.refundedUnits, unitName(result.refund.feature));
-    toast.done(`${result.replayed ? "Already refunded" : "Refunded"} ${amount}`);
+    const granted = grantsClosedUnits ? ", with a grant" : "";
+    toast.done(result.replayed ? `Already refunded ${amount}` : `Refunded ${amount}${granted}`);
     return null;
   }
 
@@ -69,6 +78,8 @@ function Choices({ accountId, cycle, isSubscriber, target }: DialogProps): React
   const [key, setKey] = useState(target?.key ?? "");
   const rows = useQuery(api.dashboard.customerCredits.refundable, { accountId, cycle, key });
   const unitName = useFeatureUnit();
+  const [chosenId, setChosenId] = useState(target?.entryId);
+  const chosen = rows?.find(({ entryId, isRefunded }) => entryId === chosenId && !isRefunded);
   return (
     <>
       <p className="text-sm text-muted">
@@ -108,7 +119,8 @@ function Choices({ accountId, cycle, isSubscriber, target }: DialogProps): React
               name="entryId"
               value={row.entryId}
               disabled={row.isRefunded}
-              defaultChecked={row.entryId === target?.entryId}
+              checked={row === chosen}
+              onChange={() => setChosenId(row.entryId)}
               className="accent-accent"
             />
             <span className="min-w-0 flex-1 text-xs">
@@ -131,6 +143,24 @@ function Choices({ accountId, cycle, isSubscriber, target }: DialogProps): React
           </label>
         ))}
       </div>
+      {chosen !== undefined && chosen.closedUnits > 0 && <ClosedUnits key={chosen.entryId} row={chosen} />}
     </>
+  );
+}
+
+function ClosedUnits({ row: { closedUnits, feature, rollsOver } }: { row: Refundable }): ReactNode {
+  const amount = formatNamedAmount(closedUnits, useFeatureUnit()(feature));
+  return (
+    <Notice
+      isAnnounced
+      tone="warn"
+      title={`The customer ${rollsOver ? "may not" : "does not"} get ${amount} back`}
+      next={
+        <CheckboxField name="grantsClosedUnits" label={`Grant ${amount}, prepaid and without an expiry`} />
+      }
+    >
+      Included usage returns to its own cycle, which has closed.
+      {rollsOver && " Only what rolls over can still be used."}
+    </Notice>
   );
 }

@@ -194,3 +194,27 @@ test.each([
   await change("removeOverride", { accountId, override });
   expect(await read()).toEqual({ ...before, ...changed });
 });
+
+test.each([
+  ["a closed cycle", "2026-11-12T00:00Z", true, 20, [20]],
+  ["a closed cycle, without a grant", "2026-11-12T00:00Z", false, 20, []],
+  ["the open cycle", "2026-10-12T00:00Z", true, 0, []],
+])(
+  "refunding included usage of %s grants only what would lapse",
+  async (_name, at, grantsClosedUnits, closedUnits, granted) => {
+    const { use, jumpTo, query, change, service, accountId } = await open({ included: { tokens: 20 } });
+    await use(30, { key: "mistake" });
+    await jumpTo(at);
+    const [row] = await query("dashboard/customerCredits:refundable", {
+      accountId,
+      cycle: "2026-10",
+      key: "",
+    });
+    expect(row).toMatchObject({ closedUnits, rollsOver: false });
+    for (let round = 0; round < 2; round += 1)
+      await change("refund", { accountId, entryId: row.entryId, grantsClosedUnits });
+    expect((await service("GET /customers/acme/grants")).grants).toMatchObject(
+      granted.map((units) => ({ units })),
+    );
+  },
+);
