@@ -2,7 +2,7 @@ import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import type { UnitName } from "../../../lib/rules/dashboard/price-sentence";
 import { netAdjustments } from "../../../lib/rules/statements/adjustments";
-import { findDecreasedAddOn } from "../../../lib/rules/pricing/add-ons";
+import { findDecreasedAddOn, hasSameAddOns } from "../../../lib/rules/pricing/add-ons";
 import { monthlyAllowance } from "../../../lib/rules/pricing/allowance";
 import { lowersAnyFee, lowersEarlierFee, owesHigherFee } from "../../../lib/rules/pricing/corrections";
 import { isLoweredFee } from "../../../lib/rules/pricing/fees";
@@ -30,6 +30,7 @@ import { priceTimeline } from "../pricing/history";
 import type { AccountReader } from "../pricing/reader";
 import { usesCustomerMaxOverage, termsAt } from "../pricing/terms";
 import { lacksSubscription } from "../providers/collector";
+import { quantitiesOverLimit } from "../usage/quantities";
 import { addOnFeeWarnings, overriddenAddOnWarnings } from "./addOnWarnings";
 import type { CustomerChange, SavedCustomer } from "./customers";
 import { viewCustomer } from "./view";
@@ -58,6 +59,7 @@ export const warningValidator = v.object({
     "year_billed_again",
     "add_on_overridden",
     "included_adds_to_seats",
+    "items_over_limit",
     ...CLICK_WARNING_CODES,
   ),
   ...textFields,
@@ -121,6 +123,7 @@ export async function warningsOf(
     ...(isMoved ? await droppedRolledUnits(before, reader) : []),
     ...(await ownSettingWarnings(reader, customer, change)),
     ...(await summedUnitsWarnings(reader, change)),
+    ...(await itemWarnings(before.account, reader)),
     ...(await clickLimitWarnings(reader.ctx, before.settings, customer)),
     ...(await feeWarnings(before, reader, change)),
     ...(change.correct ? [] : await addOnFeeWarnings(before.account, reader, change)),
@@ -242,6 +245,17 @@ async function summedUnitsWarnings(reader: AccountReader, { included }: Customer
       (unitOf) =>
         `The plan's units per seat add to the customer's own, so it has ${describeAmount(monthlyAllowance({ terms: plan, seats }, key, own) ?? 0, unitOf(key))} included`,
     ),
+  }));
+}
+
+/** Warns if another plan, or other seats or add-ons, leave the customer with more items than it may have. */
+async function itemWarnings(before: Doc<"accounts">, reader: AccountReader): Promise<Warning[]> {
+  const { localPlanKey, seats, addOns } = reader.account;
+  if (before.localPlanKey === localPlanKey && before.seats === seats && hasSameAddOns(before.addOns, addOns))
+    return [];
+  return Object.entries((await quantitiesOverLimit(reader)) ?? {}).map(([feature, { count, limit }]) => ({
+    code: "items_over_limit",
+    message: `This leaves the customer over its limit of ${feature}, with ${count} of ${limit}. It keeps them, but cannot add any`,
   }));
 }
 

@@ -218,3 +218,19 @@ test.each([
     );
   },
 );
+
+test.each([
+  [{ seats: 2 }, true],
+  [{ seats: 3 }, false],
+  [{ plan: "pro" }, true],
+  [{ name: "Renamed" }, false],
+])("changing a team of three in four seats with %j warns of its limit: %s", async (fields, isWarned) => {
+  const { operator, service } = await open();
+  await operator("PUT /features/members", { kind: "quantity" });
+  const fee = { amount: "10", perSeat: true };
+  await operator("PUT /plans/team", { ...PRO, name: "Team", fee, includedPerSeat: { members: 1 } });
+  await service("PUT /customers/acme", { plan: "team", seats: 4 });
+  for (const name of ["a", "b", "c"]) await service(`PUT /customers/acme/quantities/members/${name}`);
+  const { warnings } = await service("PUT /customers/acme", { ...fields, dryRun: true });
+  expect(warnings.some(({ code }: { code: string }) => code === "items_over_limit")).toBe(isWarned);
+});
