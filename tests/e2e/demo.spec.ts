@@ -188,15 +188,19 @@ test("a subscriber sees its fee twice, and its operator sees only its balances",
 test("a renamed kind keeps its pending rate, and the hosted page counts its usage", async ({ page }) => {
   const call = serviceCall();
   const row = locateTableRows(page, "Kinds").filter({ hasText: "demo_video" });
-  const edit = async (fields: Record<string, string>) => {
+  const edit = async (fields: Record<string, string>, isWorse = false) => {
     await row.getByRole("button", { name: "Edit" }).click();
     for (const [label, text] of Object.entries(fields))
       await page.getByRole("dialog").getByLabel(label, { exact: true }).fill(text);
     await press(page, "Save");
+    if (isWorse) {
+      await expect(page.getByRole("dialog")).toContainText(/worse for \d+ customers from .*2099/);
+      await press(page, "Confirm");
+    }
     await expectNoDialog(page);
   };
   await enter(page, "/ops/product");
-  await edit({ Amount: "600", "Rate starts": "2099-02-01T00:00" });
+  await edit({ Amount: "600", "Rate starts": "2099-02-01T00:00" }, true);
   await edit({ Name: "Clips" });
   await expect(row).toContainText(/^Clips.*500 credits each.*Changes to 600 credits each on .*2099/);
 

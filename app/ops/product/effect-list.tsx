@@ -1,5 +1,6 @@
 import type { ReactNode } from "react";
 import type { Effect } from "../../../lib/rules/dashboard/edit-answer.ts";
+import { withLocalTimes } from "../../components/ui/format.ts";
 
 const LOOKS: Partial<Record<Effect["code"], string>> = {
   changes: "font-medium first-letter:uppercase",
@@ -13,7 +14,7 @@ export function EffectList({ effects }: { effects: readonly Effect[] }): ReactNo
     .filter(({ code }) => code !== "advice")
     .map(({ code, message }) => (
       <p key={message} className={`text-sm wrap-anywhere ${LOOKS[code] ?? ""}`}>
-        {message.replaceAll(" -> ", " → ")}
+        {withLocalTimes(message).replaceAll(" -> ", " → ")}
       </p>
     ));
 }

@@ -9,11 +9,11 @@ import { listPlans } from "../catalog/plans";
 
 type Rate = Pick<Kind, "units" | "per">;
 
-/** Says from how many customers a kind's higher rate takes something at once. A rate has no versions. */
+/** Says from how many customers a kind's higher rate takes something, at once or from `fromMs`. A rate has no versions. */
 export async function kindEffects(
   ctx: Pick<QueryCtx, "db">,
   before: Kind | undefined,
-  after: Rate,
+  after: Rate & { readonly fromMs?: number },
   customersMax: number = CUSTOMERS_READ_MAX,
 ): Promise<Effect[]> {
   if (before === undefined || after.units / after.per <= before.units / before.per) return [];
@@ -30,5 +30,8 @@ export async function kindEffects(
   const unit = (await readUnits(ctx))(before.feature);
   const textOf = ({ units, per }: Rate): string =>
     `${formatNamedAmount(units, unit)}${per === 1 ? "" : ` per ${per.toLocaleString("en-US")}`}`;
-  return [lossEffect(count, isExact, `rate of ${before.name} from ${textOf(before)} to ${textOf(after)}`)];
+  const when = after.fromMs === undefined ? undefined : `from ${new Date(after.fromMs).toISOString()}`;
+  return [
+    lossEffect(count, isExact, `rate of ${before.name} from ${textOf(before)} to ${textOf(after)}`, when),
+  ];
 }

@@ -225,9 +225,14 @@ function lossEffects(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[]
 }
 
 /** `change` is a phrase such as "limit of tokens from 100 to 50". */
-export function lossEffect(count: number, isExact: boolean, change: string): Effect {
+export function lossEffect(
+  count: number,
+  isExact: boolean,
+  change: string,
+  when: string = "at once",
+): Effect {
   const who = `${isExact ? "" : "at least "}${formatAmount(count, "customers")}`;
-  const message = `This is worse for ${who} at once: ${change}.`;
+  const message = `This is worse for ${who} ${when}: ${change}.`;
   return { code: "takes_away", message, customers: count, needsConfirmation: true };
 }
 

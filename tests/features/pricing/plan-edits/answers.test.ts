@@ -1,5 +1,6 @@
 // What a save says about who gets what, and when.
 import { expect, test } from "vitest";
+import { dashboardHelpers } from "../../../helpers/dashboard.ts";
 import { formatPushReport } from "../../../../scripts/push/report.ts";
 import type { StoredRow } from "../../../helpers/backend.ts";
 import { fee, included, limit, openSeller, price, type Seller, STARTER } from "./seller.ts";
@@ -399,6 +400,19 @@ test.each([
   const pushed = await operator("PUT /price-list", { kinds: { image: { ...kind, ...rate } }, dryRun: true });
   const saved = await operator("PUT /kinds/image", { ...kind, ...rate });
   expect([messagesOf(pushed.changes[0]), messagesOf(saved)]).toEqual([lines, lines]);
+});
+
+test("the kind's dialog says who a later rate is worse for, and from when", async () => {
+  const { onStatements, operator, backend } = await openSeller();
+  await onStatements("starter");
+  await operator("PUT /kinds/image", { name: "Image", feature: "tokens", units: 40 });
+  const effectsOf = (units: number, fromMs = Date.UTC(2027, 0)) =>
+    dashboardHelpers(backend).query("kinds:effectsOfRate", { key: "image", units, per: 1, fromMs });
+  expect(await effectsOf(50)).toMatchObject([
+    { customers: 1, message: expect.stringContaining("2027-01-01") },
+  ]);
+  expect(await effectsOf(30)).toEqual([]);
+  await expect(effectsOf(50, 1e17)).rejects.toMatchObject({ data: { code: "invalid" } });
 });
 
 test.each<[string, object, string[]]>([
