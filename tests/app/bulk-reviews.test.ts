@@ -157,3 +157,21 @@ test.each([
 ])("the review %j is shown with %j", (detail, shown) => {
   expect(summarizeReview({ summary: detail, difference: null, late: null }, String)).toContain(shown);
 });
+
+test.each([
+  [
+    detailOf("missed_webhooks", { change: "changed this customer's plan from free to pro" }),
+    "from FREE to PRO to match",
+  ],
+  [detailOf("own_limits", { planKey: "pro", overrides: ["limit"] }), "the plan PRO, but"],
+  [detailOf("stripe_upgrade_unfinished", { subscriptionId: "sub_1", planKey: "pro" }), "fee of PRO, but"],
+  [
+    "The customer has the plan pro of sub_1, but also pays for sub_2 (free).",
+    "PRO of sub_1, but also pays for sub_2 (FREE)",
+  ],
+  [detailOf("unknown_plan", { planKey: "pro" }), 'the plan "pro"'],
+  ["The period is meant to be free.", "be free"],
+])("the review %j names its plans with %j", (summary, shown) => {
+  const planName = (key: string): string => (["free", "pro"].includes(key) ? key.toUpperCase() : key);
+  expect(summarizeReview({ summary, difference: null, late: null }, String, planName)).toContain(shown);
+});

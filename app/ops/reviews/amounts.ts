@@ -37,11 +37,16 @@ function readableDetail(detail: string): string {
   });
 }
 
+/** The places where a review's text has a plan's key. A quoted key is left alone, because the operator must type it. */
+const PLAN_KEY =
+  /(?<=(?:[Tt]he plan|plan from|plan from \S+ to|fee of|renew on|sub_\w+ to) |sub_\w+ \()[\w-]+(?:\.[\w-]+)*/g;
+
 export function summarizeReview(
   { difference, late, summary }: Pick<ReviewView, "difference" | "late" | "summary">,
   unitName: UnitName,
+  planName: (key: string) => string = String,
 ): string {
-  if (difference === null) return readableDetail(summary);
+  if (difference === null) return readableDetail(summary).replaceAll(PLAN_KEY, (key) => planName(key));
   const { units, cycle, provider, amounts, isMixed } = difference;
   const size = sizeOf(difference, unitName);
   if (provider !== undefined)

@@ -13,6 +13,7 @@ import { formatCount, formatUnits } from "../../components/ui/format.ts";
 import { toast } from "../../components/ui/toast.tsx";
 import { useList } from "../../components/lists/use-list.ts";
 import { useRequest } from "../../components/forms/use-request.ts";
+import { usePlanName } from "../accounts/customer-cells.tsx";
 import { formatMoneyAmounts, summarizeReview } from "./amounts.ts";
 import {
   BULK_REVIEWS_MAX,
@@ -203,6 +204,7 @@ function Selection(props: {
   onChange: (excluded: ReadonlySet<string>) => void;
 }): ReactNode {
   const { reviews, reasons, excluded, onChange } = props;
+  const planName = usePlanName();
   const unitName = useFeatureUnit();
   const toggle = (id: string): void =>
     onChange(new Set(excluded.has(id) ? [...excluded].filter((each) => each !== id) : [...excluded, id]));
@@ -223,7 +225,7 @@ function Selection(props: {
               label={
                 <span className="min-w-0 wrap-anywhere">
                   <span className="font-medium">{review.account?.name}</span>{" "}
-                  <span className="text-muted">{summarizeReview(review, unitName)}</span>
+                  <span className="text-muted">{summarizeReview(review, unitName, planName)}</span>
                   {reasons.has(review.id) && <span className="block text-bad">{reasons.get(review.id)}</span>}
                 </span>
               }

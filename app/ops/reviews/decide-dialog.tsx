@@ -14,6 +14,7 @@ import { FormError, SelectField, TextField } from "../../components/ui/field.tsx
 import { formatInstant } from "../../components/ui/format.ts";
 import { toast } from "../../components/ui/toast.tsx";
 import { useRequest } from "../../components/forms/use-request.ts";
+import { usePlanName } from "../accounts/customer-cells.tsx";
 import {
   correctionAmount,
   correctionChoices,
@@ -64,6 +65,7 @@ export function ResolveReviewDialog(props: {
   const billed = possible.some((units) => String(units) === chosen) ? chosen : "";
   const [note, setNote] = useState("");
   const [stripeText, setStripeText] = useState("");
+  const planName = usePlanName();
   const unitName = useFeatureUnit();
   const [unit, figure] = [unitName(review.feature ?? ""), useFigure(review.feature ?? "")];
   const stripeTotal = stripeText.trim() === "" ? undefined : parseUnitsOrNaN(stripeText);
@@ -122,7 +124,7 @@ export function ResolveReviewDialog(props: {
       onClose={sending.close}
       sending={sending}
       title={review.name}
-      description={summarizeReview(review, unitName)}
+      description={summarizeReview(review, unitName, planName)}
     >
       {late !== null && (
         <>

@@ -7,6 +7,7 @@ import { Badge } from "../../components/ui/badge.tsx";
 import { ButtonLink } from "../../components/ui/button.tsx";
 import { ExternalLink } from "../../components/ui/external-link.tsx";
 import { TimeAgo, LocalTimestamp } from "../../components/ui/time.tsx";
+import { usePlanName } from "../accounts/customer-cells.tsx";
 import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { CheckInvoices } from "../stripe/check-invoices.tsx";
@@ -17,7 +18,7 @@ import { DECISION_LABELS, reviewKindLabels, type ReviewView } from "./labels.ts"
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {
   const { name, about } = review;
   const figure = useFigure(review.feature ?? "");
-  const [summary, { url }] = [summarizeReview(review, useFeatureUnit()), review];
+  const [summary, { url }] = [summarizeReview(review, useFeatureUnit(), usePlanName()), review];
   // A review without a choice is only resolved, which the line at its end says.
   const hasChoice = reviewKindLabels(review.kind).decisions !== undefined;
   const isOpen = review.status === "open";
