@@ -8,14 +8,17 @@ export function Chat(): ReactNode {
   const router = useRouter();
   const [messages, setMessages] = useState<Message[]>([]);
   const [draft, setDraft] = useState("");
-  const [refusal, setRefusal] = useState("");
+  const [refusal, setRefusal] = useState({ text: "", isDebt: false });
   const [status, setStatus] = useState<"ready" | "busy" | "refused" | "failed">("ready");
 
   async function send(): Promise<typeof status> {
     const sent: Message[] = [...messages, { role: "user", content: draft }];
     const response = await fetch("/api/chat", { method: "POST", body: JSON.stringify(sent) });
     if (response.status === 402) {
-      setRefusal(await response.text());
+      setRefusal({
+        text: await response.text(),
+        isDebt: response.headers.get("refusal-code") === "payment_overdue",
+      });
       return "refused";
     }
     if (!response.ok || response.body === null) return "failed";
@@ -41,7 +44,7 @@ export function Chat(): ReactNode {
       </div>
       {status === "refused" && (
         <p role="alert">
-          {refusal} <a href="/billing">Upgrade to continue</a>
+          {refusal.text} <a href="/billing">{refusal.isDebt ? "Pay it" : "Upgrade"} to continue</a>
         </p>
       )}
       {status === "failed" && <p role="alert">The answer failed. Try again.</p>}

@@ -13,6 +13,7 @@ const provider = createOpenAICompatible({ name: "chat", baseURL, apiKey, include
 
 /** Explains a refusal. A long conversation can need more tokens than are left, even if the usage bar is far from full. */
 function paywallText(refusal: RefusalProblem): string {
+  if (refusal.code === "payment_overdue") return "An invoice is overdue.";
   if (refusal.code !== "limit_reached") return "Your plan does not cover another answer.";
   const [needed, left] = [refusal.requestedUnits, refusal.freeUnits].map((units) =>
     units.toLocaleString("en-US"),
@@ -35,6 +36,7 @@ export async function answer(user: string, messages: Message[]): Promise<Respons
   if (part?.type !== "error")
     return createTextStreamResponse({ stream: toTextStream({ stream: result.stream }) });
   const refusal = refusalOf(part.error);
-  if (refusal?.status === 402) return new Response(paywallText(refusal), { status: 402 });
+  if (refusal?.status === 402)
+    return new Response(paywallText(refusal), { status: 402, headers: { "refusal-code": refusal.code } });
   return new Response(null, { status: refusal?.status ?? 502 });
 }
