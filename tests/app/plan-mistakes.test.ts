@@ -4,6 +4,7 @@ import {
   type PricingHistory,
   suspectedMistakeOf,
 } from "../../app/ops/product/plan/mistakes.ts";
+import { describeMoves } from "../../app/ops/product/plan/move-text.ts";
 import { mistakeQuestion } from "../../app/ops/product/plan-terms.tsx";
 import type { PriceRule } from "../../lib/rules/billing/prices.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";
@@ -155,4 +156,15 @@ test.each<[object, string]>([
   ],
 ])("the question names the suspected terms %j", (suspected, question) => {
   expect(mistakeQuestion({ currency: "USD", ...suspected }, String)).toBe(question);
+});
+
+const [MOVED, TRIAL] = [{ status: "scheduled" }, { status: "skipped", isOnTrial: true }] as const;
+
+test.each<[Parameters<typeof describeMoves>[0], string]>([
+  [[MOVED, MOVED], "2 will move"],
+  [[MOVED, TRIAL, MOVED], "2 will move. 1 is on a trial"],
+  [[TRIAL, TRIAL, { status: "skipped" }], "0 will move. 2 are on a trial. 1 cannot move now"],
+  [[{ status: "current" }], "0 will move. 1 will stay on the listed prices"],
+])("a price move of %j is summed up as %j", (subscribers, text) => {
+  expect(describeMoves(subscribers)).toBe(text);
 });

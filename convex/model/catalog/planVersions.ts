@@ -7,6 +7,7 @@ import {
 } from "../../../lib/rules/pricing/fields";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { findStripeReadState } from "../../lib/lookups";
 import { boughtVersionOf, keptVersionsOf, listedVersionOf, termsOfVersion } from "./keptTerms";
 import { customersOf, CUSTOMERS_READ_MAX } from "./pendingEdits";
 
@@ -52,4 +53,40 @@ export async function planVersionsOf(ctx: Pick<QueryCtx, "db">, plan: Doc<"plans
     subscribers: bought.filter((each) => each === version).length,
   }));
   return { versions: versions.toSorted((a, b) => b.version - a.version), isExact: !hasMore };
+}
+
+/** The most subscribers whose scheduled move is looked up, because each one is a read of its own. */
+const MOVES_READ_MAX = 500;
+
+export const scheduledMovesValidator = v.array(
+  v.object({ version: v.number(), moves: v.number(), isExact: v.boolean() }),
+);
+
+/** Counts each version's subscribers that renew at other prices. The oldest versions are read first. */
+export async function scheduledMovesOf(
+  ctx: Pick<QueryCtx, "db">,
+  plan: Doc<"plans">,
+): Promise<Infer<typeof scheduledMovesValidator>> {
+  const { customers, hasMore } = await customersOf(ctx, plan, CUSTOMERS_READ_MAX);
+  const isMoving = async ({
+    stripeCustomerId = "",
+    stripeSubscription,
+  }: Doc<"accounts">): Promise<boolean> => {
+    const { subscriptionId, wanted } = (await findStripeReadState(ctx, stripeCustomerId))?.renewal ?? {};
+    return subscriptionId === stripeSubscription?.id && wanted?.move !== undefined && !wanted.isCanceled;
+  };
+  const bought = customers.map((account) => boughtVersionOf(account, plan));
+  const counts: Infer<typeof scheduledMovesValidator> = [];
+  let readsLeft = MOVES_READ_MAX;
+  for (const version of [...new Set(bought)].filter((each) => each !== undefined).toSorted((a, b) => a - b)) {
+    const subscribers = customers.filter((_, index) => bought[index] === version);
+    const read = await Promise.all(subscribers.slice(0, readsLeft).map(isMoving));
+    readsLeft -= read.length;
+    counts.push({
+      version,
+      moves: read.filter(Boolean).length,
+      isExact: !hasMore && read.length === subscribers.length,
+    });
+  }
+  return counts;
 }

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import {
   addStripePriceToPlan,
@@ -132,8 +133,19 @@ test("a subscriber on a trial is skipped with the reason", async () => {
   const shop = await openSubscriber("pro", { trialDays: 14 });
   await shop.edit("pro", RISE);
   expect((await move(shop)).subscribers).toMatchObject([
-    { status: "skipped", reason: expect.stringContaining("trial") },
+    { status: "skipped", reason: expect.stringContaining("trial"), isOnTrial: true },
   ]);
+});
+
+test("a version counts its scheduled moves, until one is canceled", async () => {
+  const shop = await openSubscriber("pro");
+  const counts = () => dashboardHelpers(shop.backend).query("dashboard/plan:scheduledMoves", { key: "pro" });
+  await shop.edit("pro", RISE);
+  expect(await counts()).toEqual([{ version: 1, moves: 0, isExact: true }]);
+  await move(shop);
+  expect(await counts()).toMatchObject([{ moves: 1 }]);
+  await shop.acme.edit({ prices: "keep" });
+  expect(await counts()).toMatchObject([{ moves: 0 }]);
 });
 
 test.each<[string, (shop: Subscriber) => unknown]>([

@@ -1,6 +1,8 @@
 "use client";
 
 import { useAction, useQuery } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import Link from "next/link";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
@@ -11,13 +13,16 @@ import { PORTAL_NOTE } from "../../../../lib/rules/subscriptions/price-move.ts";
 import { useFeatureUnit } from "../../../components/billing/use-features.ts";
 import { ActionButton } from "../../../components/forms/action-button.tsx";
 import { FormDialog } from "../../../components/forms/form-dialog.tsx";
-import { formatCount, formatUnits } from "../../../components/ui/format.ts";
+import { formatUnits } from "../../../components/ui/format.ts";
+import { linkClass } from "../../../components/ui/button.tsx";
+import { Notice } from "../../../components/ui/notice.tsx";
 import { Panel } from "../../../components/ui/panel.tsx";
 import { type Column, Table } from "../../../components/ui/table.tsx";
 import { toast } from "../../../components/ui/toast.tsx";
 import { useLastDefined } from "../../../components/ui/use-last-defined.ts";
 import { EffectList } from "../effect-list.tsx";
 import { boughtTexts, lines, planFeeText, priceTexts } from "../plan-terms.tsx";
+import { describeMoves } from "./move-text.ts";
 
 type Version = PlanVersions["versions"][number];
 type Subscriber = PriceMovePage["subscribers"][number];
@@ -29,6 +34,9 @@ interface Move {
   readonly subscribers: readonly Subscriber[];
 }
 
+const countText = (count: number, isExact: boolean): string =>
+  `${isExact ? "" : "At least "}${formatUnits(count)}`;
+
 /** Lists the versions that subscribers have. It renders nothing for a plan without subscribers. */
 export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
   const { key } = plan;
@@ -37,6 +45,8 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
   const sync = useAction(api.billing.stripeSync.run);
   const unitOf = useFeatureUnit();
   const [previewed, setPreviewed] = useState<Move>();
+  const [moved, setMoved] = useState<readonly Subscriber[]>();
+  const scheduled = useQuery(api.dashboard.plan.scheduledMoves, { key }) ?? [];
   if (isExact && versions.every(({ subscribers }) => subscribers === 0)) return null;
 
   /** A dry run stops at the first page with a change, because each subscriber takes several requests to Stripe. */
@@ -62,12 +72,7 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
 
   async function submit({ version, previewId }: Move): Promise<string | null> {
     await sync({ key, dryRun: false });
-    const { subscribers: moved } = await move(version, previewId);
-    const skipped = moved.filter(({ status }) => status === "skipped");
-    const done = `${formatCount(moved.length - skipped.length, "subscriber")} will renew at the listed prices`;
-    if (skipped[0] !== undefined)
-      return `${done}. Skipped: ${formatUnits(skipped.length)}, such as ${skipped[0].externalId}. ${skipped[0].reason}.`;
-    toast.done(done);
+    setMoved((await move(version, previewId)).subscribers);
     return null;
   }
 
@@ -78,9 +83,10 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
       about="A Stripe subscriber keeps its fee, its prices and the units that it bought, until you move it."
       docs="change-your-prices"
     >
+      {moved !== undefined && <MoveResult subscribers={moved} planKey={key} />}
       <Table
         label="Versions"
-        columns={versionColumns(plan, isExact, unitOf, preview)}
+        columns={versionColumns(plan, isExact, scheduled, unitOf, preview)}
         rows={versions.filter(({ isListed, subscribers }) => isListed || subscribers > 0 || !isExact)}
         keyOf={({ version }) => String(version)}
       />
@@ -89,9 +95,51 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
   );
 }
 
+function MoveResult({
+  subscribers,
+  planKey,
+}: {
+  subscribers: readonly Subscriber[];
+  planKey: string;
+}): ReactNode {
+  const others = subscribers.filter(({ status, isOnTrial }) => status === "skipped" && !isOnTrial);
+  return (
+    <Notice
+      isAnnounced
+      tone={others.length > 0 ? "warn" : "good"}
+      title={describeMoves(subscribers)}
+      next={
+        subscribers.some(({ isOnTrial }) => isOnTrial) && (
+          <>
+            <CustomersLink filter={{ plan: planKey, only: "trial" }}>A trial</CustomersLink> keeps its prices,
+            unless you move it on its own page.
+          </>
+        )
+      }
+    >
+      {others[0] && `Skipped, for example ${others[0].externalId}: ${others[0].reason}.`}
+    </Notice>
+  );
+}
+
+function CustomersLink({
+  filter,
+  children,
+}: {
+  filter: Record<string, string>;
+  children: ReactNode;
+}): ReactNode {
+  return (
+    <Link href={`/ops/accounts?${new URLSearchParams(filter)}`} prefetch={false} className={linkClass}>
+      {children}
+    </Link>
+  );
+}
+
 function versionColumns(
   plan: LocalPlan,
   isExact: boolean,
+  scheduled: FunctionReturnType<typeof api.dashboard.plan.scheduledMoves>,
   unitOf: UnitName,
   preview: (version: number) => Promise<void>,
 ): Column<Version>[] {
@@ -113,7 +161,20 @@ function versionColumns(
     {
       name: "Subscribers",
       isNumber: true,
-      cell: ({ subscribers }) => `${isExact ? "" : "At least "}${formatUnits(subscribers)}`,
+      cell: ({ version, subscribers }) => {
+        const count = countText(subscribers, isExact);
+        const { moves = 0, isExact: isWhole = true } =
+          scheduled.find((each) => each.version === version) ?? {};
+        const filter = { plan: plan.key, version: String(version) };
+        return (
+          <>
+            {isAddOn ? count : <CustomersLink filter={filter}>{count}</CustomersLink>}
+            {moves > 0 && (
+              <span className="block text-xs text-muted">{countText(moves, isWhole)} will move</span>
+            )}
+          </>
+        );
+      },
     },
     {
       name: "Actions",

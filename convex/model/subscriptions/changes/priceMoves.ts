@@ -40,6 +40,7 @@ export const priceMovePageValidator = v.object({
       externalId: v.string(),
       status: literals("scheduled", "current", "skipped"),
       reason: v.optional(v.string()),
+      isOnTrial: v.optional(v.literal(true)),
       replacesMove: v.optional(v.literal(true)),
       changes: v.optional(v.string()),
       addedPriceIds: v.optional(v.array(v.string())),
@@ -195,7 +196,8 @@ async function moveOrSkip(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[],
     return { externalId, ...(await move(ctx, stripe, current, rest, mode)), addedPriceIds };
   } catch (thrown) {
     if (!(thrown instanceof ConvexError)) throw thrown;
-    return { externalId, status: "skipped", reason: (thrown.data as ContractError).message, addedPriceIds };
+    const [reason, isOnTrial] = [(thrown.data as ContractError).message, buyer.isOnFirstTrial || undefined];
+    return { externalId, status: "skipped", reason, isOnTrial, addedPriceIds };
   }
 }
 

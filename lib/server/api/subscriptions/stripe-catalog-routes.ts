@@ -48,6 +48,7 @@ const movedPage = z.object({
         .enum(["scheduled", "current", "skipped"])
         .describe("current: it already has the plan's prices"),
       reason: z.string().optional().describe("Why it was skipped"),
+      isOnTrial: z.literal(true).optional().describe("Present if a skipped subscriber is on a trial"),
       replacesMove: z
         .literal(true)
         .optional()
