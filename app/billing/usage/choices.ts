@@ -2,6 +2,7 @@ import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import { isFreePlan } from "../../../lib/rules/billing/prices.ts";
 import { planLimitOf } from "../../../lib/rules/dashboard/blocks.ts";
 import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { getOwnProperty } from "../../../lib/shared/own-value.ts";
@@ -98,7 +99,7 @@ function actionOf(offer: Offers["plans"][number]): Action {
     payment:
       estimatedCharge === null
         ? AT_CHECKOUT
-        : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this ${plan.fee?.per ?? "period"}. Taxes and discounts can change that amount. ${unbilledUsageWarning(offer.unbilledUsage, plan.currency) || (plan.prices ? "Usage is billed separately." : "")}`,
+        : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this ${plan.fee?.per ?? "period"}. Taxes and discounts can change that amount. ${unbilledUsageWarning(offer.unbilledUsage, plan.currency) || (isFreePlan({ prices: plan.prices }) ? "" : "Usage is billed separately.")}`,
     confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
     gives: { plan: plan.key, seats: offer.seats },
   };

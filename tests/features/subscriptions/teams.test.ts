@@ -378,6 +378,12 @@ async function readPage({ openPage }: Team, subject = "seats crew", seats?: numb
   return { page, usage, choice, notice: `${notice?.title} ${notice?.text}` };
 }
 
+test("the dialog for more seats mentions no usage bill on a plan without usage prices", async () => {
+  const { choice } = await readPage(await openTeam(5, 4), "seats crew", 6);
+  expect(choice?.payment).toMatch(/charged now/);
+  expect(choice?.payment).not.toMatch(/Usage/);
+});
+
 test.for([
   ["plan lite", 4, true],
   ["plan lite", 5, false],
