@@ -1,4 +1,4 @@
-// An engine in this process with many customers, for `bench:workers`. Its clock advances and its crons run only when
+// An engine in this process with many customers, for `bench:workers` and `bench:customers`. Its clock advances and its crons run only when
 // the benchmark asks.
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
@@ -22,6 +22,8 @@ import type { StripeReply, StripeRequest } from "./stripe-process.ts";
 
 export interface LargeBenchBusiness {
   readonly local: LocalEngine;
+  /** The arguments that authenticate a call with a service key. */
+  readonly service: Service;
   readonly advanceMs: (ms: number) => Promise<void>;
   /** Records one usage event for each of these customers. */
   readonly use: (indexes: readonly number[]) => Promise<void>;
@@ -118,6 +120,7 @@ function controlsOf(
   };
   return {
     local,
+    service,
     async advanceMs(ms) {
       clock.advanceMs(ms);
       await syncStripe();
