@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { normalizeSearchText, searchTermsOf } from "../../lib/rules/dashboard/search-terms";
 import { operatorQuery } from "../lib/functions";
-import { findAccount, findJobByKey } from "../lib/lookups";
+import { findAccount, queryJobsByKey } from "../lib/lookups";
 import { matchingAccounts } from "../model/dashboard/customerList";
 import { accountName, ownerValidator } from "../model/records/displayNames";
 import {
@@ -77,7 +77,7 @@ export const list = operatorQuery({
     let accountIds = accountId === undefined ? null : account === null ? [] : [account._id];
     if (text !== "" && account !== null) {
       const keyed = await Promise.all(
-        [true, false].map((isService) => findJobByKey(ctx, account._id, text, isService)),
+        [true, false].map((isService) => queryJobsByKey(ctx, account._id, text, isService).first()),
       );
       const jobs = keyed.filter((job) => job !== null).filter(isModelJob);
       const start = normalizeSearchText(text);

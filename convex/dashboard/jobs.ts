@@ -29,7 +29,7 @@ export const search = accountQuery({
   handler: async (ctx, { keyStart }) => {
     const found = await ctx.db
       .query("jobs")
-      .withIndex("by_account_key", (q) =>
+      .withIndex("by_key_attempt", (q) =>
         q.eq("accountId", ctx.principal.accountId).gte("key", keyStart).lt("key", `${keyStart}\u{10ffff}`),
       )
       .take(FOUND_MAX + 1);

@@ -2,7 +2,7 @@ import type { WithoutSystemFields } from "convex/server";
 import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { findJobByKey, findExpiredJobs, findJobOfAccount } from "../../lib/lookups";
+import { queryJobsByKey, findExpiredJobs, findJobOfAccount } from "../../lib/lookups";
 
 type Job = Doc<"jobs">;
 
@@ -44,11 +44,12 @@ export class JobRows {
     return (job.children && (await this.byId(job._id))) ?? job;
   }
 
+  /** Returns the job of a key's latest attempt. */
   byKey(key: string, isService: boolean): Promise<Job | null> {
     const name = keyName(key, isService);
     let job = this.keys.get(name);
     if (job === undefined)
-      this.keys.set(name, (job = findJobByKey(this.ctx, this.accountId, key, isService)));
+      this.keys.set(name, (job = queryJobsByKey(this.ctx, this.accountId, key, isService).first()));
     return job;
   }
 

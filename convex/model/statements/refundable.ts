@@ -5,7 +5,7 @@ import { kindUseFields } from "../../../lib/rules/usage/kinds";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { findJobByKey } from "../../lib/lookups";
+import { queryJobsByKey } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
 import { findEntryByKey } from "../ledger/entries";
 import type { AccountReader } from "../pricing/reader";
@@ -96,12 +96,15 @@ async function newestOf(ctx: Reader, accountId: Id<"accounts">, cycle: string): 
   return (await Promise.all(byFeature)).flat();
 }
 
+/** An earlier attempt of a key can have billed its steps too. */
+const ATTEMPTS_READ_MAX = 20;
+
 async function withKey(ctx: Reader, accountId: Id<"accounts">, key: string): Promise<Doc<"entries">[]> {
   // A job's entry has the job's id as its key.
   const keys = [key];
   for (const isService of [true, false]) {
-    const job = await findJobByKey(ctx, accountId, key, isService);
-    keys.push(eventEntryKey(accountId, isService, key), ...(job === null ? [] : [job._id]));
+    const jobs = await queryJobsByKey(ctx, accountId, key, isService).take(ATTEMPTS_READ_MAX);
+    keys.push(eventEntryKey(accountId, isService, key), ...jobs.map(({ _id }) => _id));
   }
   const entries = await Promise.all(keys.map((each) => findEntryByKey(ctx, each)));
   return entries.flatMap((entry) => (entry?.accountId === accountId ? [entry] : []));

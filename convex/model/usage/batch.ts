@@ -4,6 +4,7 @@ import { EVENTS_MAX } from "../../../lib/rules/usage/event";
 import type { MutationCtx } from "../../_generated/server";
 import { authorizeForwardedCaller, forwardedCallerValidator, type Principal } from "../../lib/principal";
 import { refuse } from "../../lib/refuse";
+import { replacesRunningJob } from "../gate/replacement";
 import { findEvent, recordArgs, recordReturns } from "./events";
 import { mayExceedOverLimitRate, recordEventsWithinRate } from "./overLimit";
 import { asCallError, CallError } from "../gate/callError";
@@ -90,6 +91,11 @@ export async function runAccountBatch(
       for (const { index, principal, call } of runnable) {
         if (call.call === "record" && (await mayExceedOverLimitRate(unit, principal, call.events.length)))
           continue;
+        if (call.call === "admit" && call.attempt !== undefined) {
+          const latest = await unit.jobs.byKey(call.key, principal.isService);
+          // A replacement needs a transaction of its own.
+          if (latest !== null && replacesRunningJob(latest, call, nowMs)) continue;
+        }
         outcomes[index] = await runCall(unit, principal, call).catch(errorOutcome);
       }
     });

@@ -85,6 +85,14 @@ export function refusalDetail(refused: Refusal): string {
   }
 }
 
+export function settlementWarnings({
+  overCapUnits,
+}: Job): { code: "over_hold"; message: string }[] | undefined {
+  if (overCapUnits === 0) return undefined;
+  const message = `A job bills at most its hold, so ${formatAmount(overCapUnits, "units")} went unbilled. Extend the hold before you settle.`;
+  return [{ code: "over_hold", message }];
+}
+
 type JobError =
   | { kind: "not_found" }
   | { kind: "lease_lost"; job: Job }
@@ -117,7 +125,9 @@ export function jobErrorResponse(error: JobError): PlainResponse {
         // happens when an external worker runs the job, or the runner was already killed.
         error.job.status === "running"
           ? "This job has no active step runner."
-          : `The job has ended as ${error.job.status}.`,
+          : error.job.replacedByAttempt === undefined
+            ? `The job has ended as ${error.job.status}.`
+            : `Attempt ${error.job.replacedByAttempt} has replaced the job. Stop working on it.`,
         { extra: { job: error.job } },
       );
     case "step_conflict": {

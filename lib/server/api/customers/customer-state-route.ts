@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { convexApi } from "../../backend/convex-functions.ts";
-import { overdueSchema } from "../response-schemas.ts";
+import { overdueSchema } from "../invoices/overdue-schema.ts";
 import { jsonResponse } from "../responses.ts";
 import { paymentCollector, customerParams, customerSchema } from "./customer-routes.ts";
 import { type Route, route } from "../route.ts";

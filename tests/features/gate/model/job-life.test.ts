@@ -265,3 +265,12 @@ test("a repeated key shows a job as expired once its lease has ended, before the
   });
   expect(await tenant.usage()).toMatchObject({ usedUnits: 30, heldUnits: 0 });
 });
+
+test("an attempt that is refused beside a running one stores its refusal, and changes no job", async () => {
+  const job = await tenant.start({ key: "k", attempt: 1, units: 40_000 });
+  expect(await tenant.admit({ key: "k", attempt: 2, units: 100_001 })).toMatchObject({
+    refusal: { code: "limit_reached", freeUnits: 100_000 },
+  });
+  expect(await tenant.job(job.id)).toEqual(job);
+  expect(await backend.readAll("refusals")).toMatchObject([{ key: "k", requestedUnits: 100_001 }]);
+});

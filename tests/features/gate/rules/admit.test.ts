@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 
-import { decideAdmission, decideReplay, type HoldState } from "../../../../lib/rules/gate/admit.ts";
+import { decideAdmission, type HoldState } from "../../../../lib/rules/gate/admit.ts";
+import { findKeyConflict } from "../../../../lib/rules/gate/attempts.ts";
 import { evaluateLimit } from "../../../../lib/rules/gate/limit-cache.ts";
 import { parseRequest, type AdmissionRequest } from "../../../../lib/rules/gate/request.ts";
 import type { RequestInput } from "../../../../lib/rules/gate/types.ts";
@@ -105,7 +106,7 @@ describe("order of checks", () => {
   test("for an existing job key, the decision depends only on whether the request matches", () => {
     const first = decideAdmission(request({ units: 10 }), state(100, 0, 0), null);
     if (first.kind !== "hold") throw new Error("not admitted");
-    expect(decideReplay(first.job, request({ units: 10 }))).toBeNull();
+    expect(findKeyConflict(first.job, request({ units: 10 }))).toBeNull();
     const runner = { steps: 3, stepUnits: 1, stepMs: 100, endAs: "completed" as const };
     for (const [other, differences] of [
       [{ units: 11 }, "units was 10 and is 11"],
@@ -116,7 +117,7 @@ describe("order of checks", () => {
       [{ units: 12, leaseMs: 10_000 }, "units was 10 and is 12, leaseMs was 120000 and is 10000"],
     ] as const) {
       const message = `The key "k" was already used for a job with different parameters: ${differences}.`;
-      expect(decideReplay(first.job, request(other))).toEqual({ code: "key_conflict", message });
+      expect(findKeyConflict(first.job, request(other))).toEqual({ code: "key_conflict", message });
     }
   });
 });
@@ -155,6 +156,6 @@ describe("parseRequest", () => {
 
   test("a replay does not depend on the job's current status", () => {
     const job = makeJob({ status: "completed", fingerprint: '[10,null,"default",120000,null]' });
-    expect(decideReplay(job, request({ units: 10 }))).toBeNull();
+    expect(findKeyConflict(job, request({ units: 10 }))).toBeNull();
   });
 });
