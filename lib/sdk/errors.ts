@@ -66,6 +66,13 @@ export class HoldfastJobError extends HoldfastError {
   }
 }
 
+/** Continues "Job … " for a job that had ended before its settlement. */
+export function describeEarlierEnd({ status, replacedByAttempt }: Job): string {
+  return replacedByAttempt === undefined
+    ? `had already ended as ${status}`
+    : `was replaced by attempt ${replacedByAttempt}`;
+}
+
 /** A usage event with `enforce` was refused because of a limit, a cap or a blocked customer. */
 export class HoldfastRefusalError extends HoldfastError {
   override name = "HoldfastRefusalError";

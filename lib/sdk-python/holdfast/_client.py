@@ -13,7 +13,8 @@ from ._background import Background, Queue, detach
 from ._errors import Json
 from ._held_job import Admission
 from ._job import Admits, AsyncStarter, JobOptions, Starter
-from ._resources import Billing, Customers, Entitlements, Events, Jobs, Kinds, Quantities, Result, Usage
+from ._kept_jobs import Jobs
+from ._resources import Billing, Customers, Entitlements, Events, Kinds, Quantities, Result, Usage
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -46,7 +47,7 @@ class BaseClient(Admits, Generic[Result, AnyResult]):
         self.customers: Customers[Result] = Customers(self._api, self._execute)
         self.entitlements: Entitlements[Result] = Entitlements(self._api, self._execute)
         self.events: Events[Result] = Events(self._api, self._execute)
-        self.jobs: Jobs[Result] = Jobs(self._api, self._execute)
+        self.jobs: Jobs[Result] = Jobs(self._api, self._execute, self._background.on_error)
         self.quantities: Quantities[Result] = Quantities(self._api, self._execute)
         self.kinds: Kinds[Result] = Kinds(self._api, self._execute)
         self.usage: Usage[Result] = Usage(self._api, self._execute)

@@ -52,6 +52,12 @@ class HoldfastJobError(HoldfastError):
         self.job = job
 
 
+def describe_earlier_end(job: Json) -> str:
+    if "replacedByAttempt" in job:
+        return f"Job {job['id']} was replaced by attempt {job['replacedByAttempt']}"
+    return f"Job {job['id']} had already ended as {job['status']}"
+
+
 def require_integer(name: str, value: object, minimum: int = 0) -> None:
     if isinstance(value, bool) or not isinstance(value, int) or not minimum <= value < 2**53:
         raise ValueError(f"{name} must be an integer from {minimum} to 2**53 - 1, got {value!r}")

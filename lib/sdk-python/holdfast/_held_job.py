@@ -5,32 +5,35 @@ from __future__ import annotations
 import atexit
 import copy
 import os
-import random
 import sys
 import threading
-import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Literal, get_args
 
 from ._api import Api, api_fields
 from ._background import Background, Queue, detach, join_detached
-from ._errors import HoldfastApiError, HoldfastError, HoldfastJobError, Json, require_integer
+from ._errors import (
+    HoldfastApiError,
+    HoldfastError,
+    HoldfastJobError,
+    Json,
+    describe_earlier_end,
+    require_integer,
+)
+from ._extension import extend_hold_to, poll, report_over_cap, wait_seconds
 from ._lease import ATTEMPTS_PER_LEASE, Lease
 
 Outcome = Literal["completed", "failed", "cancelled"]
 
 ATTEMPT_TIMEOUT_MAX_MS = 10_000
-# After a refusal the job asks for only the remaining quota, but other jobs can take that first.
-EXTEND_ATTEMPTS = 3
 # No heartbeat can succeed after these: the key was revoked, the job is gone, or another worker has it.
 JOB_LOST_STATUSES = (401, 403, 404, 409)
-# A run waits this long for its children. It polls, because a child in another process does not wake it.
+# A run waits this long for its children.
 CHILDREN_WAIT_S = 30.0
-POLL_FIRST_S = 0.5
-POLL_MAX_S = 4.0
 
 unsettled_jobs: set[HeldJob] = set()
 
@@ -43,12 +46,13 @@ def settle_at_exit() -> None:
         settled.result()
 
 
-def require_running(admitted: Json) -> Json:
-    """Raises if an admission has replayed a job that has ended."""
+def require_usable(admitted: Json, is_attempt: bool) -> Json:
+    """Raises if an admission has replayed a job that has ended, unless an attempt finds it completed."""
     job = admitted["job"]
-    if job["status"] == "running":
+    if job["status"] == "running" or (job["status"] == "completed" and is_attempt):
         return admitted
-    message = f'The job with key "{job["key"]}" has ended as {job["status"]}. Use a new key.'
+    advice = "a higher attempt" if is_attempt else "a new key"
+    message = f'The job with key "{job["key"]}" has ended as {job["status"]}. Use {advice}.'
     raise HoldfastJobError("job_ended", message, job)
 
 
@@ -67,17 +71,20 @@ class Admission:
     ) -> None:
         given = {name: value for name, value in options.items() if value is not None}
         customer, extend = given.pop("customer", None), given.pop("extend", True)
+        wait_s = wait_seconds(given.pop("max_wait_ms", None))
+        if "attempt" in given and "key" not in given:
+            raise TypeError("An attempt needs the key that all attempts of the work share")
         timing = {name: given.pop(name, None) for name in ("timeout_ms", "retry_for_ms")}
         body = {"key": str(uuid.uuid4()), **api_fields(given), "workerId": str(uuid.uuid4())}
         send = api.prepare("POST", "/jobs", body, customer=customer, **timing)
 
         def admit() -> HeldJob:
-            admitted = require_running(send())
+            admitted = require_usable(send(), "attempt" in body)
             job, name = admitted["job"], f'The job with key "{body["key"]}"'
             # A replay with our worker id is our own retry after a lost response.
-            if admitted["replayed"] and job["workerId"] != body["workerId"]:
+            if admitted["replayed"] and job["status"] == "running" and job["workerId"] != body["workerId"]:
                 raise HoldfastJobError("job_running", f"{name} is already running.", job)
-            return HeldJob(api, background, job, customer, extend, parent)
+            return HeldJob(api, background, job, customer, extend, wait_s, parent)
 
         self.background = background
         self.future = Queue(background).submit(admit)
@@ -102,6 +109,7 @@ class HeldJob:
         state: Json,
         customer: str | None,
         extend: bool,
+        wait_s: float,
         parent: HeldJob | None,
     ) -> None:
         self.background = background
@@ -110,6 +118,7 @@ class HeldJob:
         self._api = api
         self._pid = os.getpid()
         self._extend = extend
+        self._wait_s = wait_s
         self._parent = parent
         self._is_parent = False
         self._child_ended = threading.Event()
@@ -122,10 +131,16 @@ class HeldJob:
         self._estimated = False
         self._model: Json | None = None
         self._stop_reason: Exception | None = None
-        self._settled: Future[None] | None = None
+        self._settled: Future[Json] | None = None
         self._lease = Lease(state["leaseMs"])
-        self._lease.keep_alive(self._heartbeat)
-        unsettled_jobs.add(self)
+        self.already_completed: bool = state["status"] == "completed"
+        if self.already_completed:
+            self._lease.released.set()
+            self._settled = Future()
+            self._settled.set_result(state)
+        else:
+            self._lease.keep_alive(self._heartbeat)
+            unsettled_jobs.add(self)
 
     def stop_reason(self) -> Exception | None:
         if self._lease.remaining_ms == 0 and not self._lease.released.is_set():
@@ -176,7 +191,7 @@ class HeldJob:
         send = self._api.prepare("POST", f"/jobs/{self.state['id']}/keys", body, customer=self.customer)
         return Queue(self.background).submit(send)
 
-    def settle(self, outcome: Outcome) -> Future[None]:
+    def settle(self, outcome: Outcome) -> Future[Json]:
         if outcome not in get_args(Outcome):
             raise ValueError(f"outcome must be completed, failed or cancelled, got {outcome!r}")
         self._require_own_process()
@@ -232,7 +247,7 @@ class HeldJob:
 
     def _charge_step(self, units: int) -> Json:
         body = {"step": self.state["step"] + 1, "units": units}
-        for _ in self._attempts_while_children_run():
+        for _ in self._poll(CHILDREN_WAIT_S):
             try:
                 return self._lease.renew_with(lambda: self._post("charge", body))
             except HoldfastApiError as error:
@@ -243,29 +258,12 @@ class HeldJob:
         raise refusal
 
     def _extend_to(self, total_units: int) -> None:
-        """Grows the hold as far toward `total_units` as the limit allows. A run's budget never grows."""
-        if not self._extend or self._is_parent or "children" in self.state:
-            return
-        held_units = self.state["heldUnits"]
-        units = total_units - held_units
-        for _ in range(EXTEND_ATTEMPTS):
-            if units <= 0:
-                return
-            try:
-                # Only the server knows of children that were started by this job's id.
-                body = {"units": units, "heldUnits": held_units, "unlessParent": True}
-                self.state = self._post("extend", body)["job"]
-                return
-            except (HoldfastApiError, HoldfastJobError) as error:
-                if isinstance(error, HoldfastApiError) and (error.status >= 500 or error.status == 429):
-                    self.background.on_error(error)
-                # Give up on extending. The next charge or the settlement records any usage above the hold as
-                # over-cap, or reports that the job is lost.
-                if not isinstance(error, HoldfastApiError) or "freeUnits" not in error.problem:
-                    return
-                units = min(units, error.problem["freeUnits"])
+        # A run's budget never grows.
+        if self._extend and not self._is_parent:
+            send, on_error = partial(self._post, "extend"), self.background.on_error
+            self.state = extend_hold_to(self.state, total_units, send, self._poll(self._wait_s), on_error)
 
-    def _settle(self, outcome: Outcome) -> None:
+    def _settle(self, outcome: Outcome) -> Json:
         try:
             # A child whose generator was closed may still have to extend its hold from this job.
             join_detached(self)
@@ -273,7 +271,8 @@ class HeldJob:
                 self._settle_usage(outcome, max(self._submitted_units, self._reported_units))
             elif self._model is not None:
                 # The charge that capped the job also settled it, but without the model's token counts.
-                self._post_settlement({"outcome": outcome})
+                self.state = self._post_settlement({"outcome": outcome})["job"]
+            return self.state
         finally:
             self._lease.released.set()
             if self._parent is not None:
@@ -294,10 +293,11 @@ class HeldJob:
             # Only the server knows the units of a count.
             used_units = job["usedUnits"] + job["overCapUnits"] + job["lateUnits"]
         if job["status"] == outcome and job["usedUnits"] + job["overCapUnits"] >= used_units:
+            report_over_cap(job, self.background.on_error)
             return
         billed = f"{job['usedUnits']} of {used_units} units were billed"
         billed += ", apart from its children" if "children" in job else ""
-        message = f"Job {job['id']} had already ended as {job['status']}: {billed}."
+        message = f"{describe_earlier_end(job)}: {billed}."
         raise HoldfastJobError("lease_lost" if job["status"] == "expired" else "job_ended", message, job)
 
     def _post_settlement(self, body: Json) -> Json:
@@ -316,7 +316,7 @@ class HeldJob:
 
     def _wait_for_children(self, used_units: int) -> None:
         """Waits while children hold units that the run has used itself, which would otherwise go unbilled."""
-        for _ in self._attempts_while_children_run():
+        for _ in self._poll(CHILDREN_WAIT_S):
             try:
                 job = self._api.prepare("GET", f"/jobs/{self.state['id']}", customer=self.customer)()["job"]
             except HoldfastError as error:
@@ -328,16 +328,8 @@ class HeldJob:
             if children["heldUnits"] == 0 or used_units <= free_units:
                 return
 
-    def _attempts_while_children_run(self) -> Iterator[None]:
-        deadline = time.monotonic() + CHILDREN_WAIT_S
-        poll = POLL_FIRST_S
-        while True:
-            self._child_ended.clear()
-            yield
-            if time.monotonic() >= deadline or self.stop_reason() is not None:
-                return
-            self._child_ended.wait(min(poll * random.uniform(0.75, 1), deadline - time.monotonic()))
-            poll = min(2 * poll, POLL_MAX_S)
+    def _poll(self, wait_s: float) -> Iterator[None]:
+        return poll(wait_s, self._child_ended, lambda: self.stop_reason() is not None)
 
     def _heartbeat(self) -> None:
         if self.stop_reason() is not None:

@@ -25,6 +25,7 @@ class JobOptions(TypedDict, total=False):
     customer: str | None
     feature: str | None
     key: str | None
+    attempt: int | None
     kind: str | None
     metadata: Mapping[str, str | float | bool | None] | None
     lease_ms: int | None
@@ -35,6 +36,7 @@ class JobOptions(TypedDict, total=False):
     allow_empty_hold: bool | None
     parent_job_id: str | None
     extend: bool
+    max_wait_ms: int | None
     timeout_ms: int | None
     retry_for_ms: int | None
 
@@ -125,8 +127,13 @@ class BaseJob(Admits):
     def used_units(self) -> int:
         return int(self._held.state["usedUnits"])
 
+    @property
+    def already_completed(self) -> bool:
+        """An attempt of the key had completed, so skip the work. `settle` returns that job."""
+        return self._held.already_completed
+
     def raise_if_stopped(self) -> None:
-        """Raises if the job was capped, its lease was lost, or a charge failed. It sends no request."""
+        """Raises if the job was capped, lost or replaced, or a charge failed. It sends no request."""
         self._held.raise_if_stopped()
 
     def report(
@@ -158,9 +165,9 @@ class Job(BaseJob, Starter):
         """Creates a gateway key whose calls are children of this job. The key is in `"secret"`."""
         return self._held.background.wait(self._held.create_key(keep_for_ms))
 
-    def settle(self, outcome: Outcome) -> None:
-        """Waits for pending charges and ends the job. Later calls have the first result."""
-        self._held.background.wait(self._held.settle(outcome))
+    def settle(self, outcome: Outcome) -> Json:
+        """Waits for pending charges, ends the job and returns it. Later calls have the first result."""
+        return self._held.background.wait(self._held.settle(outcome))
 
 
 class AsyncJob(BaseJob, AsyncStarter):
@@ -176,6 +183,6 @@ class AsyncJob(BaseJob, AsyncStarter):
         """Creates a gateway key whose calls are children of this job. The key is in `"secret"`."""
         return self._held.background.wait_async(self._held.create_key(keep_for_ms))
 
-    def settle(self, outcome: Outcome) -> Coroutine[Any, Any, None]:
-        """Waits for pending charges and ends the job. Later calls have the first result."""
+    def settle(self, outcome: Outcome) -> Coroutine[Any, Any, Json]:
+        """Waits for pending charges, ends the job and returns it. Later calls have the first result."""
         return self._held.background.wait_async(self._held.settle(outcome))

@@ -4,12 +4,10 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Generic, Literal, TypeVar
 
 from ._api import METHODS_WITHOUT_BODY, Api, api_fields, encode_id
-from ._errors import HoldfastError, HoldfastJobError, HoldfastRefusalError, Json, require_integer
-from ._held_job import Outcome, require_running
+from ._errors import HoldfastError, HoldfastRefusalError, Json
 
 Result = TypeVar("Result")
 
-KEEP_MS_DEFAULT = 3_600_000
 RATE_REFUSALS = ("rate_limited", "too_many_running_jobs")
 
 
@@ -102,37 +100,6 @@ class Events(Resource[Result]):
         return self._execute(lambda: require_recorded(send()["results"][0]))
 
 
-class Jobs(Resource[Result]):
-    def hold(
-        self, *, key: str, units: int | Literal["auto"] | None = None, count: int | None = None, **fields: Any
-    ) -> Result:
-        """Holds units without heartbeats for `keep_for_ms`, by default an hour. Any process can settle."""
-        given = {name: value for name, value in fields.items() if value is not None}
-        keywords = {"keep_for_ms": KEEP_MS_DEFAULT, **given, "key": key, **amount_fields(units, count)}
-        send = self._prepare("POST", "/jobs", keywords)
-        return self._execute(lambda: require_running(send()))
-
-    def settle(
-        self,
-        job_id: str,
-        *,
-        outcome: Outcome,
-        used_units: int | None = None,
-        used_count: int | None = None,
-        **fields: Any,
-    ) -> Result:
-        """Ends a job, and is safe to repeat. Raises `lease_lost` if the usage came too late to be billed."""
-        # The API has a default for each, and a settlement cannot be corrected.
-        if used_count is None:
-            require_integer("used_units, or used_count for a job with a count,", used_units)
-        else:
-            require_integer("used_count", used_count)
-        fields.update(outcome=outcome, used_units=used_units, used_count=used_count)
-        keywords = {name: value for name, value in fields.items() if value is not None}
-        send = self._prepare("POST", f"/jobs/{encode_id('job_id', job_id)}/settle", keywords)
-        return self._execute(lambda: require_billed(send()))
-
-
 def quantity_path(customer: str, feature: str) -> str:
     return f"/customers/{encode_id('customer', customer)}/quantities/{encode_id('feature', feature)}"
 
@@ -141,14 +108,6 @@ def amount_fields(units: int | Literal["auto"] | None, count: int | None) -> Jso
     if (units is None) == (count is None):
         raise TypeError("Pass either units, or a count and a kind")
     return {"units": units} if count is None else {"count": count}
-
-
-def require_billed(settled: Json) -> Json:
-    job = settled["job"]
-    if job["lateUnits"] == 0:
-        return settled
-    ended = f"Job {job['id']} had already ended as {job['status']}"
-    raise HoldfastJobError("lease_lost", f"{ended}, so {job['lateUnits']} units were not billed.", job)
 
 
 def require_recorded(result: Json) -> Json:

@@ -164,6 +164,8 @@ export async function holdModelCall(
     units: Math.max(1, units),
     acceptUnits,
     allowEmptyHold: units === 0 || undefined,
+    // Parallel calls that each waited to extend their holds would all wait for each other.
+    maxWaitMs: 0,
     signal,
   }).catch((error: unknown) => {
     const explained = input.hasDocuments ? withDocumentAdvice(error, acceptUnits) : error;

@@ -1,7 +1,7 @@
 import type { Model } from "../../rules/gateway/model.ts";
 import { providerCostOf, unitPricing } from "../../sdk/metering/unit-pricing.ts";
 import { highestPrice, type RequestedPremiums } from "../../rules/gateway/premiums.ts";
-import { HoldfastError, isOutage } from "../../sdk/errors.ts";
+import { HoldfastError, isOutage, HoldfastJobError } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
 import type { MeteringOptions, ModelCall } from "../../sdk/metering/model-call.ts";
 import type { ReportedUsage } from "../../sdk/metering/usage.ts";
@@ -42,8 +42,11 @@ export function meteringOptionsOf(
   { accountId, model, metadata, premiums, parentJobId }: Payer,
   deps: ServerDeps,
 ): MeteringOptions {
-  const logFailure = (error: unknown): void =>
-    deps.log({ event: "gateway_billing_failed", accountId, message: String(error) });
+  const logFailure = (error: unknown): void => {
+    const isOverHold = error instanceof HoldfastJobError && error.code === "capped";
+    const event = isOverHold ? "gateway_over_hold" : "gateway_billing_failed";
+    deps.log({ event, accountId, message: String(error) });
+  };
   const client = jobClient(deps, accountId, logFailure);
   const { feature } = model;
   const units = unitPricing(model);

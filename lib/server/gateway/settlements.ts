@@ -50,7 +50,7 @@ export class SettlementRetryQueue {
   }
 
   /** Awaits a job's normal settlement. If that fails, it keeps retrying to bill `usage` through `gateway:settleLate`. */
-  follow(usage: CallUsage, ordinary: Promise<void>, deps: Deps): SettlementProgress {
+  follow(usage: CallUsage, ordinary: Promise<unknown>, deps: Deps): SettlementProgress {
     const pending: Pending = { usage, log: deps.log, isSaved: false };
     this.#pending.set(usage.jobId, pending);
     const ended = ordinary
@@ -89,7 +89,7 @@ export class SettlementRetryQueue {
   /** Like `follow`, for a job that the SDK's middleware settles. The returned job's `settle` never rejects. */
   guard(job: StartedJob, accountId: string, deps: Deps): StartedJob {
     let bill: Pick<CallUsage, "usedUnits" | "estimated" | "model"> = {};
-    let ended: Promise<void> | undefined;
+    let ended: Promise<null> | undefined;
     return {
       id: job.id,
       signal: job.signal,
@@ -115,7 +115,7 @@ export class SettlementRetryQueue {
           { accountId, jobId: job.id ?? "", outcome, ...bill },
           job.settle(outcome),
           deps,
-        ).ended),
+        ).ended.then(() => null)),
     };
   }
 

@@ -28,7 +28,9 @@ def images(customer):
 
 
 @pytest.mark.parametrize(("reported", "error", "status", "billed"), ENDINGS)
-def test_what_each_ending_bills(client, async_client, customer, images, reported, error, status, billed):
+def test_what_each_ending_bills(
+    client, async_client, customer, images, errors, reported, error, status, billed
+):
     def work(job):
         assert job.held_units == 120
         if reported is not None:
@@ -48,6 +50,8 @@ def test_what_each_ending_bills(client, async_client, customer, images, reported
         work(job)
     asyncio.run(run_async())
     assert customer.endings() == [(status, billed)] * 2
+    assert [each.code for each in errors] == (["capped"] * 2 if (reported or 0) > 3 else [])
+    errors.clear()
 
 
 @pytest.mark.parametrize(

@@ -197,5 +197,5 @@ def test_a_failed_extension_is_reported_because_it_leaves_usage_unbilled(client,
     network.reject("extend")
     with client.run(customer=customer.id, units=100) as job:
         job.report(150)
-    assert errors.pop().code == "internal"
+    assert [errors.pop().code, errors.pop().code] == ["capped", "internal"]
     assert customer.endings() == [("completed", 100)]

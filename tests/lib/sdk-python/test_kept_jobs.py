@@ -41,12 +41,14 @@ def test_a_run_takes_typical_holds(client, customer):
 
 
 @pytest.mark.parametrize("method", ["report", "charge"])
-def test_a_run_with_a_held_child_is_not_extended(client, customer, method):
+def test_a_run_with_a_held_child_is_not_extended(client, customer, errors, method):
     with client.run(customer=customer.id, units=16) as run:
         child = client.jobs.hold(customer=customer.id, key="child", units=12, parent_job_id=run.id)["job"]
         client.jobs.settle(child["id"], customer=customer.id, outcome="completed", used_units=12)
         getattr(run, method)(100)
     assert customer.used_and_held() == (16, 0)
+    # A charge returns `capped` itself.
+    assert method == "charge" or errors.pop().code == "capped"
 
 
 @pytest.mark.parametrize(

@@ -97,6 +97,6 @@ def test_a_server_restart_within_the_lease_loses_nothing(server, options, custom
             eventually(lambda: network.count("charge") > 3 and network.count("settle") > 2)
         finally:
             server.start()
-        assert [each.result() for each in pending] == [Charge(2000, False), None]
+        assert (pending[0].result(), pending[1].result()["usedUnits"]) == (Charge(2000, False), 500)
     assert customer.endings() == [("completed", 500), ("completed", 3000)]
     assert customer.used_and_held() == (3500, 0)

@@ -86,15 +86,16 @@ def test_a_subscription_change_is_not_repeated(method, path, body, is_repeated):
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_a_settlement_is_repeated_after_a_408(is_async):
-    responses = [httpx.Response(408), httpx.Response(200, json={"job": {"lateUnits": 0}})]
+    settled = {"job": {"lateUnits": 0, "overCapUnits": 0}}
+    responses = [httpx.Response(408), httpx.Response(200, json=settled)]
     http = httpx.Client(transport=httpx.MockTransport(lambda _: responses.pop(0)))
     client = (AsyncHoldfast if is_async else Holdfast)(**OPTIONS, http_client=http)
 
     async def settle():
-        result = client.jobs.settle("j", outcome="completed", used_units=5)
+        result = client.jobs.settle("j", outcome="completed", used_units=5, extend=False)
         return await result if is_async else result
 
-    assert asyncio.run(settle()) == {"job": {"lateUnits": 0}}
+    assert asyncio.run(settle()) == settled
 
 
 def test_a_retry_waits_for_retry_after():

@@ -50,7 +50,8 @@ test.each(ENDINGS)("a job with a count bills $name", async (ending) => {
   await runToEnding(client, { customer }, ending);
   const { status, used } = ending;
   expect(await jobs()).toMatchObject([{ status, count: 3, usedCount: used / 40 }]);
-  expect([await balance(), errors]).toEqual([{ used, held: 0 }, []]);
+  expect(await balance()).toEqual({ used, held: 0 });
+  expect(errors).toMatchObject((ending.count ?? 0) > 3 ? [{ code: "capped" }] : []);
 });
 
 test.each(ENDINGS)("in an outage, a fail-open job with a count bills $name", async (ending) => {

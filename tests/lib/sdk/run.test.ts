@@ -82,7 +82,7 @@ test("reports a failed extension, because it leaves usage unbilled", async () =>
   });
   await client.run({ customer, units: 10 }, (job) => job.report(15));
   expect(await jobs()).toMatchObject([{ status: "completed", usedUnits: 10, overCapUnits: 5 }]);
-  expect(errors).toMatchObject([{ code: "internal" }]);
+  expect(errors).toMatchObject([{ code: "internal" }, { code: "capped" }]);
 });
 
 describe("idempotency", () => {
