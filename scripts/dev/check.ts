@@ -15,9 +15,9 @@ const reportTo = (name: string): string[] => [
 
 /**
  * A seed takes up to 30 seconds of CPU time, so `npm run test:long` runs the other known seeds. Together, these have
- * add-ons, daily units, yearly plans, and plan changes at Kinde that start a new period.
+ * add-ons, daily units, yearly plans, attempts, and plan changes at Kinde that start a new period.
  */
-const SEEDS = "1020800029,1021000187,1021100036,1021200079";
+const SEEDS = "1020800029,1021000187,1021100036,1021200079,1080000004";
 
 const BUILD: Step = { name: "build", command: npmRun("build", "--if-needed") };
 

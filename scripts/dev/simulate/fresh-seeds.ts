@@ -3,10 +3,10 @@ import { hash } from "node:crypto";
 import { ROOT } from "../../support/root.ts";
 
 /**
- * The range from which new seeds are picked. It starts at the first simulator seed with click floods, and ends far enough below
+ * The range from which new seeds are picked. It starts at the first simulator seed that has every kind of step, and ends far enough below
  * the maximum seed for any number of consecutive seeds to fit.
  */
-const FIRST = 1_050_000_000;
+const FIRST = 1_080_000_000;
 const SPAN = 9_000_000;
 
 /**

@@ -21,6 +21,7 @@ const COUNTERS = {
     "typical holds",
     "exceeded typical holds",
   ],
+  attempts: ["retried keys", "replaced jobs", "attempts after a completion"],
   term_end: ["scheduled changes", "applied changes"],
   "add-ons": ["increases", "decreases", "changes that kept add-ons"],
   Kinde: [
@@ -58,6 +59,7 @@ export class Coverage {
       if (after === null) continue;
       if (table === "jobs" && before === null && after["parentJobId"]) this.add("children");
       if (table === "jobs" && after["children"] && !before?.["children"]) this.add("parents");
+      if (after["replacedByAttempt"] && !before?.["replacedByAttempt"]) this.add("replaced jobs");
       if (after["action"] === "customer_saved" && after["actor"] === "schedule")
         this.add("scheduled ends of own settings");
       if (table !== "accounts" || before === null) continue;

@@ -17,6 +17,7 @@ import { checkInvariant } from "./violation.ts";
 
 const budgetName = keyByFields("accountId", "feature", "cycle");
 const budgetNameOf = (entry: EntryRow): string => budgetName({ ...entry, cycle: entry.budgetCycle });
+const workName = keyByFields("accountId", "key");
 const windowSeries = keyByFields("accountId", "feature", "cap", "value", "cycleName");
 
 /** The invariants of jobs, budgets, grants and cap windows, checked at every commit. */
@@ -33,9 +34,11 @@ export class GateChecks {
   /** The included units of each budget that spend none of its allowance. */
   private readonly keptFreeUnits = new SumsByKey();
   private readonly windows = new Map<string, Row[]>();
+  /** The IDs of the jobs of each key that has attempts. */
+  private readonly attempts = new Map<string, Set<string>>();
   private readonly budgets = new UniqueConstraint("budgets", budgetName);
   private readonly unique = [
-    new UniqueConstraint("jobs", keyByFields("accountId", "key")),
+    new UniqueConstraint("jobs", keyByFields("accountId", "key", "attempt")),
     new UniqueConstraint("grants", keyByFields("accountId", "key")),
     new UniqueConstraint("draws", keyByFields("entryKey", "balanceId")),
     new UniqueConstraint("billing", keyByFields("accountId")),
@@ -74,6 +77,11 @@ export class GateChecks {
     }
     for (const entry of entries) this.entry(entry, touched, isCommit ? changes : null);
     for (const name of touched) this.balance(name);
+    const attempts = changes.flatMap(({ table, after }) =>
+      table === "jobs" && after?.["attempt"] ? after : [],
+    );
+    for (const job of attempts) this.attempts.getOrInsert(workName(job), new Set()).add(job._id);
+    for (const job of attempts) this.attempt(job);
     if (!isCommit) return;
     // Check the commit's admissions from last to first. `later` sums the usage recorded after each admission, which
     // must not count against it.
@@ -109,6 +117,24 @@ export class GateChecks {
     const { runnerStepId: _is, lateUnits: _late, children: _children, ...is } = to as Row;
     checkInvariant(JSON.stringify(was) === JSON.stringify(is), "an ended job never changes", () =>
       [JSON.stringify(was), JSON.stringify(is)].join(" became "),
+    );
+  }
+
+  private attempt(job: Row): void {
+    const jobs = [...this.attempts.get(workName(job))!].map(
+      (id) => this.mirror.rows("jobs").get(id) as JobRow,
+    );
+    const latest = Math.max(...jobs.map((each) => each["attempt"] as number));
+    const earlier = jobs.filter((each) => each["attempt"] !== latest);
+    checkInvariant(
+      earlier.every((each) => !["running", "completed"].includes(each.status) && !each["lateUnits"]),
+      "only a key's latest attempt runs, completes or has late units",
+      () => JSON.stringify(jobs),
+    );
+    checkInvariant(
+      earlier.length > 0 || job["replacedByAttempt"] === undefined,
+      "a refused attempt leaves the earlier one alone",
+      () => JSON.stringify(job),
     );
   }
 

@@ -10,7 +10,7 @@ import {
   simulateJob,
   type Tenant,
 } from "./job-life.ts";
-import { hasKeptAndTypicalHolds } from "./seeds.ts";
+import { hasAttempts, hasKeptAndTypicalHolds } from "./seeds.ts";
 import { checkInvariant } from "./violation.ts";
 import type { SimulatedWorld } from "./world.ts";
 
@@ -25,8 +25,20 @@ type Worker = (
 ) => Promise<void>;
 
 export function pickWorker(world: SimulatedWorld, chance: RandomChoices): Worker {
+  if (hasAttempts(world) && chance.happens(0.3)) return simulateDeliveries;
   return hasKeptAndTypicalHolds(world) && chance.happens(0.2) ? simulateKeptJob : simulateJob;
 }
+
+/** A queue delivers one message several times, whatever became of the earlier deliveries, and not always in order. */
+const simulateDeliveries: Worker = async (world, tenant, request, chance) => {
+  world.coverage.add("retried keys");
+  const deliver = async (attempt: number): Promise<void> => {
+    const own = chance.fork(`attempt ${attempt}`);
+    await world.server.machine.sleep(own.below(attempt * (own.happens(0.2) ? request.leaseMs : 6_000)));
+    await simulateJob(world, tenant, { ...request, attempt }, own);
+  };
+  await Promise.all(Array.from({ length: chance.between(2, 4) }, (_, index) => deliver(index + 1)));
+};
 
 /** Holds units without heartbeats. The webhook comes once, twice, too late or never. */
 const simulateKeptJob: Worker = async (world, tenant, request, chance) => {

@@ -15,6 +15,7 @@ export interface Tenant {
 
 export interface JobRequest {
   readonly key: string;
+  readonly attempt?: number;
   readonly units: number;
   readonly feature: string;
   readonly acceptUnits?: number;
@@ -76,6 +77,12 @@ export async function simulateJob(
   note(`${admitted?.kind ?? "unanswered"} ${request.units}`);
   if (admitted?.kind === "refused" && request.parentJobId) world.coverage.add("refused children");
   if (admitted?.kind !== "admitted") return;
+  if (admitted.job!.attempt !== request.attempt) {
+    checkInvariant(admitted.job!.status === "completed", "only a completed job answers another attempt", () =>
+      JSON.stringify([request, admitted]),
+    );
+    return world.coverage.add("attempts after a completion");
+  }
   const account = server.as(tenant.keyHash, tenant.onBehalfOf);
   const { id: jobId, fence } = admitted.job!;
   checks.expectDurable("jobs", "_id", jobId);

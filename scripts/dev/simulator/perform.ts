@@ -6,6 +6,7 @@ import { recordClicks, type SimulatedShortLink } from "./clicks.ts";
 import { FEATURES } from "./features.ts";
 import { admit, type JobRequest, type Tenant } from "./job-life.ts";
 import { changeMembers } from "./member-steps.ts";
+import type { Row } from "./mirror.ts";
 import {
   changeLimit,
   crashEngine,
@@ -183,7 +184,10 @@ async function jobAgain({ world, requests }: SimulationState, chance: RandomChoi
   if (requests.length === 0) return;
   const { tenant, request } = chance.pick(requests);
   const again = chance.happens(0.4) ? { ...request, units: request.units + 1 } : request;
-  const before = [...world.checks.mirror.rows("jobs").values()].find(({ key }) => key === request.key);
+  const jobsOfKey = (): Row[] =>
+    [...world.checks.mirror.rows("jobs").values()].filter(({ key }) => key === request.key);
+  const known = jobsOfKey();
+  const before = known.at(-1);
   const result = await admit(world, tenant, again);
   world.trace.note(`${request.key} again with ${again.units}: ${result?.kind ?? "unanswered"}`);
   if (before === undefined || result === null) return;
@@ -191,7 +195,11 @@ async function jobAgain({ world, requests }: SimulationState, chance: RandomChoi
   if (!world.checks.mirror.rows("jobs").has(before._id)) return;
   const code = (result as { refusal?: { code: string } }).refusal?.code;
   const isSame = before["requestedUnits"] === again.units;
-  const isRight = isSame ? result.job?.id === before._id : code === "key_conflict";
+  // A key with attempts replays its latest job, and another one may have started since.
+  const replayable = jobsOfKey().filter(
+    ({ _id }) => _id === before._id || !known.some((job) => job._id === _id),
+  );
+  const isRight = isSame ? replayable.some(({ _id }) => _id === result.job?.id) : code === "key_conflict";
   const describe = (): string => `${request.key}: ${JSON.stringify(before)}, then ${JSON.stringify(result)}`;
   checkInvariant(isRight, "retrying an admitted key gives a consistent response", describe);
 }

@@ -28,6 +28,8 @@ const FIRST_SEED_WITH_CLICK_FLOODS = 1_050_000_000;
 const FIRST_SEED_WITH_DEFAULTS = 1_060_000_000;
 /** Only seeds from this one on have members, for the same reason. */
 const FIRST_SEED_WITH_MEMBERS = 1_070_000_000;
+/** Only seeds from this one on retry jobs as a queue does, for the same reason. */
+const FIRST_SEED_WITH_ATTEMPTS = 1_080_000_000;
 
 /**
  * In two of every nine seeds, all plans but "free" have a yearly fee. The seed decides, because a plan with customers
@@ -61,6 +63,8 @@ export const hasClickFloods = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_
 export const omitsOptions = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_DEFAULTS;
 
 export const hasMembers = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_MEMBERS;
+
+export const hasAttempts = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_ATTEMPTS;
 
 interface Seeded {
   readonly seed: number;

@@ -265,7 +265,7 @@ function readJob(
   const chargedUnits = (reports?.stepUnits ?? [])
     .slice(0, job["step"] as number)
     .reduce((sum, units) => sum + units, 0);
-  const isSettled = job.status !== "expired" && job.status !== "capped";
+  const isSettled = job.status !== "expired" && job.status !== "capped" && !job["replacedByAttempt"];
   const entry = entries.find(({ key }) => key === jobId);
   return [
     ...operations,
