@@ -19,6 +19,7 @@ const SECTIONS = {
     "model-costs",
     "sdk",
     "python",
+    "queues",
     "convex-app",
     "testing-your-app",
   ],
