@@ -36,12 +36,20 @@ export async function extendHoldTo(
   const { heldUnits, parentJobId } = job;
   let units = totalUnits - heldUnits;
   if (units <= 0 || job.children !== undefined) return job;
-  const attempt = (): Promise<{ job: Job } | HoldfastApiError> =>
+  const add = (added: number): Promise<{ job: Job } | HoldfastApiError> =>
     // Only the server knows of children that were started by this job's id.
-    call("extendHold", { ...request(), units, heldUnits, unlessParent: true }).catch((error: unknown) => {
-      if (isApiError(error)) return error;
-      throw error;
-    });
+    call("extendHold", { ...request(), units: added, heldUnits, unlessParent: true }).catch(
+      (error: unknown) => {
+        if (isApiError(error)) return error;
+        throw error;
+      },
+    );
+  const attempt = async (willRetry: boolean): ReturnType<typeof add> => {
+    const whole = await add(units);
+    if (!willRetry || !isApiError(whole, "limit_reached")) return whole;
+    // Not everything fits. One unit more than is available shows whether other jobs hold a part that would.
+    return whole.problem.freeUnits + 1 < units ? await add(whole.problem.freeUnits + 1) : whole;
+  };
   let result = await sdkHoldWaits.admit(
     { customer: request().customer, parentJobId },
     {
@@ -54,7 +62,7 @@ export async function extendHoldTo(
   for (let count = 1; count < EXTEND_ATTEMPTS; count++) {
     if (!isApiError(result, "limit_reached", "held_by_running_jobs") || result.problem.freeUnits === 0) break;
     units = Math.min(units, result.problem.freeUnits);
-    result = await attempt();
+    result = await add(units);
   }
   if ("job" in result) return result.job;
   if (result.status >= 500 || result.status === 429) onError(result);

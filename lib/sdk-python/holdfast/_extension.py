@@ -50,26 +50,34 @@ def extend_hold_to(
     if units <= 0 or "children" in job:
         return job
 
-    def attempt() -> Json | HoldfastApiError | HoldfastJobError:
+    def add(added: int) -> Json | HoldfastApiError | HoldfastJobError:
         try:
             # Only the server knows of children that were started by this job's id.
-            extended: Json = send({"units": units, "heldUnits": job["heldUnits"], "unlessParent": True})
+            extended: Json = send({"units": added, "heldUnits": job["heldUnits"], "unlessParent": True})
             return extended
         except (HoldfastApiError, HoldfastJobError) as error:
             return error
 
     for _ in polls:
-        result = attempt()
+        result = add(units)
+        # If not everything fits, asking for one unit more than is available shows whether waiting helps.
+        is_beyond_limit = isinstance(result, HoldfastApiError) and result.code == "limit_reached"
+        if is_beyond_limit and free_units_of(result) + 1 < units:
+            result = add(free_units_of(result) + 1)
         if not isinstance(result, HoldfastApiError) or result.code != "held_by_running_jobs":
             break
     for _ in range(1, EXTEND_ATTEMPTS):
-        if not isinstance(result, HoldfastApiError) or not result.problem.get("freeUnits"):
+        if free_units_of(result) == 0:
             break
-        units = min(units, result.problem["freeUnits"])
-        result = attempt()
+        units = min(units, free_units_of(result))
+        result = add(units)
     if isinstance(result, HoldfastApiError) and (result.status >= 500 or result.status == 429):
         on_error(result)
     return result["job"] if isinstance(result, dict) else job
+
+
+def free_units_of(result: object) -> int:
+    return int(result.problem.get("freeUnits", 0)) if isinstance(result, HoldfastApiError) else 0
 
 
 def report_over_cap(job: Json, on_error: OnError) -> None:

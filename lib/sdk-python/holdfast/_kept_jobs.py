@@ -11,6 +11,7 @@ from ._held_job import Outcome, require_usable
 from ._resources import Resource, Result, amount_fields
 
 KEEP_MS_DEFAULT = 3_600_000
+FIRST_FENCE = 1
 
 
 class Jobs(Resource[Result]):
@@ -56,7 +57,7 @@ class Jobs(Resource[Result]):
             if extend and used_units:
                 self._extend(path, used_units, wait_s, fields)
             settled = send()
-            require_billed(settled["job"], outcome)
+            require_billed(settled["job"], outcome, used_count or used_units or 0)
             report_over_cap(settled["job"], self._on_error)
             return settled
 
@@ -64,29 +65,29 @@ class Jobs(Resource[Result]):
 
     def _extend(self, path: str, used_units: int, wait_s: float, fields: Json) -> None:
         options = {name: fields.get(name) for name in ("customer", "timeout_ms", "retry_for_ms")}
+        fence = fields.get("fence")
+
+        def post(action: str, body: Json) -> Any:
+            return self._api.prepare("POST", f"{path}/{action}", body, **options)()
+
         try:
-            job = self._api.prepare("GET", path, **options)()["job"]
+            # The lease must outlast a wait for other jobs, or nothing would be billed.
+            job = post("heartbeat", {"fence": FIRST_FENCE if fence is None else fence})["job"]
         except HoldfastApiError as error:
-            # A key without the scope `jobs:read` can still settle up to the hold.
-            if error.status == 403:
-                return
-            raise
-
-        def send(body: Json) -> Any:
-            fence = job["fence"] if fields.get("fence") is None else fields["fence"]
-            return self._api.prepare("POST", f"{path}/extend", {**body, "fence": fence}, **options)()
-
-        if job["status"] == "running" and "count" not in job:
-            extend_hold_to(
-                job, used_units, send, poll(wait_s, threading.Event(), lambda: False), self._on_error
-            )
+            if error.code not in ("lease_lost", "not_running"):
+                raise
+            job = error.problem["job"]
+        if job["status"] != "running" or "count" in job:
+            return
+        sent = {"fence": job["fence"] if fence is None else fence}
+        polls = poll(min(wait_s, job["leaseMs"] / 2000), threading.Event(), lambda: False)
+        extend_hold_to(job, used_units, lambda body: post("extend", {**body, **sent}), polls, self._on_error)
 
 
-def require_billed(job: Json, outcome: Outcome) -> None:
+def require_billed(job: Json, outcome: Outcome, amount: int) -> None:
     # Once a later attempt has started, the job records no late units.
-    is_lost_attempt = (
-        "attempt" in job and outcome == "completed" and job["status"] in ("cancelled", "expired")
-    )
-    if job["lateUnits"] > 0 or is_lost_attempt:
+    is_unbilled = amount > job["usedCount" if "count" in job else "usedUnits"]
+    is_lost = outcome == "completed" and job["status"] in ("cancelled", "expired")
+    if job["lateUnits"] > 0 or (is_lost and (is_unbilled or "attempt" in job)):
         lost = f"{job['lateUnits']} units were" if job["lateUnits"] > 0 else "this settlement was"
         raise HoldfastJobError("lease_lost", f"{describe_earlier_end(job)}, so {lost} not billed.", job)

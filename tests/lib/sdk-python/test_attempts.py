@@ -27,7 +27,7 @@ def test_the_guides_block_transcribes_and_bills_once(client, customer):
 
 def test_a_later_attempt_replaces_a_running_one(client, customer):
     request = {"customer": customer.id, "key": "work", "units": 30}
-    first = client.start(**request, attempt=1)
+    first = client.start(**request)
     second = client.start(**request, attempt=2)
     first.report(20)
     with pytest.raises(HoldfastJobError) as raised:
@@ -68,7 +68,12 @@ def use(client, customer, method, units, **options):
 @pytest.mark.parametrize("method", ["report", "jobs.settle"])
 @pytest.mark.parametrize(
     ("others_hold", "units", "given", "billed"),
-    [(0, 80, {}, 80), (0, 80, {"extend": False}, 30), (20, 600, {}, 80), (60, 100, {"max_wait_ms": 20}, 40)],
+    [
+        (0, 80, {}, 80),
+        (0, 80, {"extend": False}, 30),
+        (20, 600, {"max_wait_ms": 20}, 80),
+        (60, 100, {"max_wait_ms": 20}, 40),
+    ],
 )
 def test_usage_above_the_hold_is_billed_or_reported(
     client, customer, errors, method, others_hold, units, given, billed
@@ -83,10 +88,12 @@ def test_usage_above_the_hold_is_billed_or_reported(
 
 
 @pytest.mark.parametrize("method", ["report", "jobs.settle"])
-def test_an_extension_waits_for_another_job(client, customer, method):
+@pytest.mark.parametrize("units", [100, 101, 600])
+def test_an_extension_waits_for_another_job(client, customer, errors, method, units):
     set_limit(client, customer, 100)
     other = client.start(customer=customer.id, units=70)
     ending = threading.Timer(0.2, other.settle, ["completed"])
     ending.start()
-    assert use(client, customer, method, 100)["usedUnits"] == 100
+    assert use(client, customer, method, units)["usedUnits"] == 100
+    assert units == 100 or errors.pop().code == "capped"
     ending.join()

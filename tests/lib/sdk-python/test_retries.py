@@ -86,7 +86,7 @@ def test_a_subscription_change_is_not_repeated(method, path, body, is_repeated):
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_a_settlement_is_repeated_after_a_408(is_async):
-    settled = {"job": {"lateUnits": 0, "overCapUnits": 0}}
+    settled = {"job": {"status": "completed", "usedUnits": 5, "lateUnits": 0, "overCapUnits": 0}}
     responses = [httpx.Response(408), httpx.Response(200, json=settled)]
     http = httpx.Client(transport=httpx.MockTransport(lambda _: responses.pop(0)))
     client = (AsyncHoldfast if is_async else Holdfast)(**OPTIONS, http_client=http)

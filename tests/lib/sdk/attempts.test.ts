@@ -172,17 +172,20 @@ describe("the SDK with an attempt", () => {
     expect(await balance()).toEqual({ used: 0, held: 30 });
   });
 
-  test("settling a replaced kept job throws only if it claims to have completed", async () => {
-    const { client, customer, request } = await open(100);
-    const { job } = await client.jobs.hold({ ...request, attempt: 1 });
-    await client.jobs.hold({ ...request, attempt: 2 });
-    await client.jobs.settle(job.id, { customer, outcome: "failed", usedUnits: 0 });
-    await expect(
-      client.jobs.settle(job.id, { customer, outcome: "completed", usedUnits: 5 }),
-    ).rejects.toMatchObject({
-      code: "lease_lost",
-    });
-  });
+  test.each([1, undefined])(
+    "settling the replaced kept attempt %s throws only if it claims to have completed",
+    async (attempt) => {
+      const { client, customer, request } = await open(100);
+      const { job } = await client.jobs.hold({ ...request, attempt });
+      await client.jobs.hold({ ...request, attempt: 2 });
+      await client.jobs.settle(job.id, { customer, outcome: "failed", usedUnits: 0 });
+      await expect(
+        client.jobs.settle(job.id, { customer, outcome: "completed", usedUnits: 5 }),
+      ).rejects.toMatchObject({
+        code: "lease_lost",
+      });
+    },
+  );
 
   test("a retried run skips its finished child, and replaces its running one", async () => {
     const { client, request, balance } = await open(60);
@@ -224,7 +227,7 @@ describe.each(["report", "jobs.settle"])("usage above a hold of 30, with %s", (m
     { limit: 1_000, othersHold: 0, units: 180, options: {}, billed: 180 },
     { limit: 1_000, othersHold: 0, units: 180, options: { extend: false }, billed: 30 },
     { limit: 30, othersHold: 0, units: 600, options: {}, billed: 30 },
-    { limit: 100, othersHold: 20, units: 600, options: {}, billed: 80 },
+    { limit: 100, othersHold: 20, units: 600, options: { maxWaitMs: 20 }, billed: 80 },
     { limit: 100, othersHold: 60, units: 100, options: { maxWaitMs: 20 }, billed: 40 },
   ])("bills $billed of $units under a limit of $limit, and tells the rest", async (row) => {
     const team = await open(row.limit);
@@ -234,14 +237,33 @@ describe.each(["report", "jobs.settle"])("usage above a hold of 30, with %s", (m
     expect(team.errors).toMatchObject(job.overCapUnits > 0 ? [{ code: "capped", job }] : []);
   });
 
-  test("waits for another job that holds the rest for a moment", async () => {
-    const team = await open(100);
-    const other = await team.client.start({ customer: team.customer, units: 70 });
-    const used = use(team, 100);
-    await sleep(150);
-    await other.settle("completed");
-    expect([await used, team.errors]).toMatchObject([{ usedUnits: 100 }, []]);
-  });
+  test.each([100, 101, 600])(
+    "waits for another job that holds a part of %s units for a moment",
+    async (units) => {
+      const team = await open(100);
+      const other = await team.client.start({ customer: team.customer, units: 70 });
+      const used = use(team, units);
+      await sleep(150);
+      await other.settle("completed");
+      expect([await used, team.errors]).toMatchObject([
+        { usedUnits: 100 },
+        units > 100 ? [{ code: "capped" }] : [],
+      ]);
+    },
+  );
+});
+
+test("a kept job outlasts its settlement's wait for another job", async () => {
+  const { client, customer, request, admit, settle } = await open(100);
+  const { job } = await client.jobs.hold({ ...request, keepForMs: 3 * MINUTE_MS });
+  const other = await admit(undefined, { key: "other", units: 70, keepForMs: 9 * MINUTE_MS });
+  await holdfast.advanceMs(3 * MINUTE_MS - 1_000);
+  const settled = client.jobs.settle(job.id, { customer, outcome: "completed", usedUnits: 40 });
+  const leaseEndMs = async () => (await client.jobs.get(job.id, { customer })).job.leaseExpiresAtMs;
+  await expect.poll(leaseEndMs).toBeGreaterThan(job.leaseExpiresAtMs);
+  await holdfast.advanceMs(20_000);
+  await settle(other.job, "completed");
+  expect((await settled).job).toMatchObject({ status: "completed", usedUnits: 40 });
 });
 
 test("a charge waits for another job that holds the rest for a moment", async () => {
