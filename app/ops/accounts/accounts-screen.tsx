@@ -84,7 +84,7 @@ const columnsOf = (
           planName(row.planKey)
         )}
         {row.planVersion !== undefined && (
-          <span className="block text-xs text-muted">Version {row.planVersion}</span>
+          <span className="block text-xs whitespace-nowrap text-muted">Version {row.planVersion}</span>
         )}
       </>
     ),

@@ -62,7 +62,7 @@ export const scheduledMovesValidator = v.array(
   v.object({ version: v.number(), moves: v.number(), isExact: v.boolean() }),
 );
 
-/** Counts each version's subscribers that renew at other prices. The oldest versions are read first. */
+/** Counts each version's subscribers with a scheduled price move, also behind a cancellation. The oldest versions are read first. */
 export async function scheduledMovesOf(
   ctx: Pick<QueryCtx, "db">,
   plan: Doc<"plans">,
@@ -73,7 +73,7 @@ export async function scheduledMovesOf(
     stripeSubscription,
   }: Doc<"accounts">): Promise<boolean> => {
     const { subscriptionId, wanted } = (await findStripeReadState(ctx, stripeCustomerId))?.renewal ?? {};
-    return subscriptionId === stripeSubscription?.id && wanted?.move !== undefined && !wanted.isCanceled;
+    return subscriptionId === stripeSubscription?.id && wanted?.move !== undefined;
   };
   const bought = customers.map((account) => boughtVersionOf(account, plan));
   const counts: Infer<typeof scheduledMovesValidator> = [];

@@ -168,7 +168,7 @@ function versionColumns(
         const filter = { plan: plan.key, version: String(version) };
         return (
           <>
-            {isAddOn ? count : <CustomersLink filter={filter}>{count}</CustomersLink>}
+            {isAddOn || count === "0" ? count : <CustomersLink filter={filter}>{count}</CustomersLink>}
             {moves > 0 && (
               <span className="block text-xs text-muted">{countText(moves, isWhole)} will move</span>
             )}
