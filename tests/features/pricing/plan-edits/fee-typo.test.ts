@@ -44,6 +44,7 @@ test("one save corrects a waiting fee as an edit and then a correction do", asyn
   await expect(once.put(correction)).rejects.toMatchObject({ data: { code: "invalid" } });
   expect(await once.put({ ...correction, editFirst: true, dryRun: true })).toMatchObject({
     feeReduction: { customers: 1, totals: { USD: "10.00" } },
+    effects: expect.not.arrayContaining([expect.objectContaining({ code: "customers" })]),
   });
   expect(await once.fee()).toBe("30");
 
