@@ -70,3 +70,11 @@ test("a subscriber who cancels keeps the month that is paid for", async () => {
   await holdfast.advanceMs(32 * 24 * 60 * 60 * 1000);
   expect((await usageOf("user_2")).remainingUnits).toBe(1_000);
 });
+
+test("a subscriber whose renewal stays unpaid is asked to pay", async () => {
+  await signUp("user_3");
+  await holdfast.stripe.completeCheckout(await checkoutFor("user_3", "chat_plus"));
+  await holdfast.stripe.failPayments("user_3");
+  for (const days of [32, 15]) await holdfast.advanceMs(days * 24 * 60 * 60 * 1000);
+  expect((await ask("user_3")).headers.get("refusal-code")).toBe("payment_overdue");
+});

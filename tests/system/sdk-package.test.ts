@@ -221,7 +221,7 @@ test("the examples' tests type-check and pass with both tarballs", { timeout: 18
     cwd,
     env: { PATH: process.env.PATH, NODE_ENV: "test" },
   });
-  expect(report()).toMatchObject({ numPassedTests: 3, numFailedTests: 0 });
+  expect(report()).toMatchObject({ numPassedTests: 4, numFailedTests: 0 });
 });
 
 test("the guides show the examples that are tested", () => {
