@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { ResolveReviewDialog } from "../../app/ops/reviews/decide-dialog.tsx";
 import { resolutionEffectOf, type ReviewView } from "../../app/ops/reviews/labels.ts";
 
+vi.mock("../../app/ops/accounts/customer-cells.tsx", () => ({ usePlanName: () => String }));
 vi.mock("convex/react", () => ({
   useAction: () => {},
   useConvex: () => {},
