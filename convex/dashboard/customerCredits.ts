@@ -82,7 +82,7 @@ export const refundable = operatorQuery({
     await listRefundable(new AccountReader(ctx, await requireAccount(ctx, accountId), Date.now()), filter),
 });
 
-/** With `grantsClosedUnits`, the included units of a closed cycle also become a grant. */
+/** With `grantsClosedUnits`, the units that would lapse in a closed cycle also become a grant. */
 export const refund = operatorMutation({
   args: { ...accountArg, entryId: v.string(), grantsClosedUnits: v.optional(v.boolean()) },
   returns: refundResultValidator,

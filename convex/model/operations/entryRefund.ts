@@ -4,9 +4,10 @@ import { refuse } from "../../lib/refuse";
 import { requireOpenAccount } from "../customers/openAccount";
 import { saveGrant } from "../gate/grants";
 import { inUnitOfWork } from "../gate/unitOfWork";
-import { readAccount } from "../pricing/reader";
+import { AccountReader } from "../pricing/reader";
 import { withRefundWindow } from "../records/archiveCut";
-import { closedUnitsOf, isRefundable } from "../statements/refundable";
+import { isRefundable } from "../statements/entryCharge";
+import { closedUnitsOf } from "../statements/refundable";
 import { refundResultValidator } from "../usage/refundResult";
 import { reverseEntry } from "../usage/refunds";
 
@@ -31,11 +32,11 @@ export const refund = internalMutation({
     if (entry?.accountId !== account._id || !isRefundable(entry))
       return refuse("not_found", await withRefundWindow(ctx, "This customer has no such job or event"));
     const nowMs = Date.now();
+    const units = grantsClosedUnits ? await closedUnitsOf(new AccountReader(ctx, account, nowMs), entry) : 0;
     const result = await inUnitOfWork(ctx, account, nowMs, (unit) => reverseEntry(unit, entry, actor));
-    const reader = await readAccount(ctx, account._id, nowMs);
-    const grant = { key: `refund_${entryId}`, feature: entry.feature, units: closedUnitsOf(reader, entry) };
-    if (grantsClosedUnits && grant.units > 0 && !result.replayed)
-      await saveGrant(ctx, reader.stored, grant, actor, nowMs);
+    const grant = { key: `refund_${entryId}`, feature: entry.feature, units };
+    // The refund may have changed the account.
+    if (units > 0) await saveGrant(ctx, await requireOpenAccount(ctx, accountId), grant, actor, nowMs);
     return result;
   },
 });

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { sum, multiplyPrice } from "../../../lib/rules/billing/money";
 import { isZeroPrice, flatUnitPriceOf } from "../../../lib/rules/billing/prices";
-import { sumParts } from "../../../lib/rules/ledger/parts";
+import { sumParts, usageOf } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import { correctionsOf, findLastEntryMove } from "../ledger/entries";
@@ -28,6 +28,11 @@ export const chargeValidator = v.union(
   }),
 );
 type Charge = Infer<typeof chargeValidator>;
+
+export const isRefundable = (entry: Doc<"entries">): boolean =>
+  (entry.origin.kind === "job" || entry.origin.kind === "event") &&
+  entry.budgetCycle !== null &&
+  usageOf(entry) > 0;
 
 /** Returns the amount that the entries' billable units add to the statement, or the reason that they add nothing. */
 export async function chargeOf(reader: AccountReader, all: readonly Doc<"entries">[]): Promise<Charge> {

@@ -11,7 +11,7 @@ import { findEntryByKey } from "../ledger/entries";
 import { meteredFeatures } from "../catalog/features";
 import { findPlanOf } from "../catalog/plans";
 import { createEntryViewBuilder, type EntryView } from "./entryViews";
-import { isRefundable } from "./refundable";
+import { isRefundable } from "./entryCharge";
 import { readBoundedPage } from "../../lib/pagination";
 import { anyContainsText } from "../../lib/lookups";
 import schema from "../../schema";

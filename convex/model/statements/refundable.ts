@@ -5,11 +5,12 @@ import { kindUseFields } from "../../../lib/rules/usage/kinds";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { queryJobsByKey } from "../../lib/lookups";
+import { findBudget, queryJobsByKey } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
 import { findEntryByKey } from "../ledger/entries";
+import { previewRefund } from "../ledger/reversals";
 import type { AccountReader } from "../pricing/reader";
-import { chargeOf, chargeValidator } from "./entryCharge";
+import { chargeOf, chargeValidator, isRefundable } from "./entryCharge";
 
 /** The jobs and events that an operator can choose from for a refund. */
 
@@ -33,7 +34,6 @@ export const refundableValidator = v.object({
   units: v.number(),
   atMs: v.number(),
   isRefunded: v.boolean(),
-  /** Its included units of a closed cycle, which a refund returns to that cycle. */
   closedUnits: v.number(),
   /** Whether the customer's plan rolls the feature's units over, so that `closedUnits` may still reach it. */
   rollsOver: v.boolean(),
@@ -42,13 +42,19 @@ export const refundableValidator = v.object({
 });
 export type Refundable = Infer<typeof refundableValidator>;
 
-export const isRefundable = (entry: Doc<"entries">): boolean =>
-  (entry.origin.kind === "job" || entry.origin.kind === "event") &&
-  entry.budgetCycle !== null &&
-  usageOf(entry) > 0;
-
-export const closedUnitsOf = ({ cycle }: AccountReader, entry: Doc<"entries">): number =>
-  entry.budgetCycle === cycle.name ? 0 : (entry.includedUnits ?? 0);
+/**
+ * Returns the units that a refund would return to a closed cycle without returning money. Included units pay for that
+ * cycle's overage first, and a plan without a price has no included units, only a limit.
+ */
+export async function closedUnitsOf(reader: AccountReader, entry: Doc<"entries">): Promise<number> {
+  const { accountId, feature, budgetCycle } = entry;
+  if (budgetCycle === null || budgetCycle === reader.cycle.name) return 0;
+  const { kind } = await chargeOf(reader, [entry]);
+  if (kind === "refunded") return 0;
+  const budget = await findBudget(reader.ctx, accountId, feature, budgetCycle);
+  const { units, includedUnits = 0 } = await previewRefund(reader, entry, budget ?? undefined);
+  return includedUnits + (kind === "none" ? units : 0);
+}
 
 /** Lists the jobs and events with exactly this key in any cycle. If `key` is empty, lists the newest ones in `cycle`. */
 export async function listRefundable(
@@ -74,7 +80,7 @@ export async function listRefundable(
         units: usageOf(entry),
         atMs,
         isRefunded: charge.kind === "refunded",
-        closedUnits: closedUnitsOf(reader, entry),
+        closedUnits: await closedUnitsOf(reader, entry),
         rollsOver: getOwnProperty((await reader.plan())?.rollover, feature) !== undefined,
         modelName: entry.model?.name ?? job?.metadata?.["model"] ?? null,
         charge,

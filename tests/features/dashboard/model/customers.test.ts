@@ -219,6 +219,34 @@ test.each([
   },
 );
 
+test.each<[string, object, number, number[]]>([
+  ["overage that the units pay for", { prices: { tokens: "1" }, included: { tokens: 20 } }, 50, []],
+  ["less overage than that", { prices: { tokens: "1" }, included: { tokens: 20 } }, 5, [15]],
+  ["a limit, and no price", { limits: { tokens: 100 } }, 50, [20]],
+  ["a price, and no included units", { prices: { tokens: "1" } }, 50, []],
+])(
+  "a refund in a closed cycle with %s grants only the units that return no money",
+  async (_name, terms, laterUnits, granted) => {
+    const plan = { limits: { tokens: null }, currency: "USD", fee: { amount: "5" }, ...terms };
+    const { backend, acme, use, jumpTo, service } = await openPricedProduct(plan);
+    const { query, keys } = dashboardHelpers(backend);
+    const { accountId } = acme;
+    await use(20);
+    await use(laterUnits);
+    await jumpTo("2026-11-12T00:00Z");
+    const rows = await query("dashboard/customerCredits:refundable", {
+      accountId,
+      cycle: "2026-10",
+      key: "",
+    });
+    const { entryId, closedUnits } = rows.find(({ units }: { units: number }) => units === 20);
+    const refund = { ...keys, accountId, entryId, grantsClosedUnits: true };
+    await backend.mutation("dashboard/customerCredits:refund", refund);
+    const { grants } = await service("GET /customers/acme/grants");
+    expect([closedUnits, grants]).toMatchObject([granted[0] ?? 0, granted.map((units) => ({ units }))]);
+  },
+);
+
 test.each([
   [{ seats: 2 }, true],
   [{ seats: 3 }, false],
