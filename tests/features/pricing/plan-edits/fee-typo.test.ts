@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { ChangedPlan } from "../../../../convex/model/planEdits/planChange.ts";
 import { HOUR_MS } from "../../../../lib/shared/durations.ts";
 import { dashboardHelpers } from "../../../helpers/dashboard.ts";
 import { openPricedProduct } from "../../../helpers/pricing.ts";
@@ -19,7 +20,7 @@ async function openMistake() {
   const later = () => backend.clock.setMs(backend.nowMs() + HOUR_MS);
   const put = (fields: object) => {
     later();
-    return backend.mutation("catalog:putPlan", {
+    return backend.mutation<ChangedPlan>("catalog:putPlan", {
       ...dashboardHelpers(backend).keys,
       key: "pro",
       name: "Pro",
@@ -43,6 +44,7 @@ test("one save corrects a waiting fee as an edit and then a correction do", asyn
   const correction = { ...RIGHT, correctFee: true };
   await expect(once.put(correction)).rejects.toMatchObject({ data: { code: "invalid" } });
   expect(await once.put({ ...correction, editFirst: true, dryRun: true })).toMatchObject({
+    warnings: [],
     feeReduction: { customers: 1, totals: { USD: "10.00" } },
     effects: expect.not.arrayContaining([expect.objectContaining({ code: "customers" })]),
   });
@@ -58,4 +60,28 @@ test("one save corrects a waiting fee as an edit and then a correction do", asyn
   expect(await twice.cycles()).toEqual(await once.cycles());
   for (const each of [once, twice]) await each.jumpTo("2026-11-12T00:00Z");
   expect(await twice.cycles()).toEqual(await once.cycles());
+});
+
+test("a correction in one save warns of another fee that it lowers", async () => {
+  const { put, customer } = await openMistake();
+  await put(termsOf("40", 800));
+  await put(termsOf("40", 700));
+  await customer("late", { plan: "pro" });
+  const { warnings } = await put({ ...termsOf("20", 700), correctFee: true, editFirst: true, dryRun: true });
+  expect(warnings).toMatchObject([{ code: "earlier_fee_lowered", message: expect.stringContaining("$30") }]);
+  expect(warnings[0]?.message).not.toContain("$40");
+});
+
+test("a correction in one save keeps the warnings about its other changes", async () => {
+  const { put } = await openMistake();
+  const edit = {
+    ...RIGHT,
+    limits: { tokens: 5_000 },
+    prices: {},
+    included: {},
+    effective: "now",
+    dryRun: true,
+  };
+  const { warnings } = await put({ ...edit, correctFee: true, editFirst: true });
+  expect(warnings).toMatchObject([{ code: "price_removed" }]);
 });
