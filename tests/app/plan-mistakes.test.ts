@@ -164,6 +164,7 @@ test.each<[Parameters<typeof describeMoves>[0], string]>([
   [[MOVED, MOVED], "2 will move"],
   [[MOVED, TRIAL, MOVED], "2 will move. 1 is on a trial"],
   [[TRIAL, TRIAL, { status: "skipped" }], "0 will move. 2 are on a trial. 1 cannot move now"],
+  [[MOVED, { ...MOVED, isLeaving: true }], "1 will move. 1 is leaving the plan"],
   [[{ status: "current" }], "0 will move. 1 will stay on the listed prices"],
 ])("a price move of %j is summed up as %j", (subscribers, text) => {
   expect(describeMoves(subscribers)).toBe(text);

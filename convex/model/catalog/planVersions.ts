@@ -5,6 +5,7 @@ import {
   type PlanTerms,
   storedFieldValidators,
 } from "../../../lib/rules/pricing/fields";
+import { leavesPlan } from "../../../lib/rules/subscriptions/renewal";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findStripeReadState } from "../../lib/lookups";
@@ -62,7 +63,7 @@ export const scheduledMovesValidator = v.array(
   v.object({ version: v.number(), moves: v.number(), isExact: v.boolean() }),
 );
 
-/** Counts each version's subscribers with a scheduled price move, also behind a cancellation. The oldest versions are read first. */
+/** Counts each version's subscribers that renew at other prices of the plan. The oldest versions are read first. */
 export async function scheduledMovesOf(
   ctx: Pick<QueryCtx, "db">,
   plan: Doc<"plans">,
@@ -73,7 +74,7 @@ export async function scheduledMovesOf(
     stripeSubscription,
   }: Doc<"accounts">): Promise<boolean> => {
     const { subscriptionId, wanted } = (await findStripeReadState(ctx, stripeCustomerId))?.renewal ?? {};
-    return subscriptionId === stripeSubscription?.id && wanted?.move !== undefined;
+    return subscriptionId === stripeSubscription?.id && wanted?.move !== undefined && !leavesPlan(wanted);
   };
   const bought = customers.map((account) => boughtVersionOf(account, plan));
   const counts: Infer<typeof scheduledMovesValidator> = [];

@@ -137,15 +137,17 @@ test("a subscriber on a trial is skipped with the reason", async () => {
   ]);
 });
 
+const scheduledMoves = ({ backend }: Subscriber) =>
+  dashboardHelpers(backend).query("dashboard/plan:scheduledMoves", { key: "pro" });
+
 test("a version counts its scheduled moves, until one is canceled", async () => {
   const shop = await openSubscriber("pro");
-  const counts = () => dashboardHelpers(shop.backend).query("dashboard/plan:scheduledMoves", { key: "pro" });
   await shop.edit("pro", RISE);
-  expect(await counts()).toEqual([{ version: 1, moves: 0, isExact: true }]);
+  expect(await scheduledMoves(shop)).toEqual([{ version: 1, moves: 0, isExact: true }]);
   await move(shop);
-  expect(await counts()).toMatchObject([{ moves: 1 }]);
+  expect(await scheduledMoves(shop)).toMatchObject([{ moves: 1 }]);
   await shop.acme.edit({ prices: "keep" });
-  expect(await counts()).toMatchObject([{ moves: 0 }]);
+  expect(await scheduledMoves(shop)).toMatchObject([{ moves: 0 }]);
 });
 
 test.each<[string, (shop: Subscriber) => unknown]>([
@@ -155,8 +157,10 @@ test.each<[string, (shop: Subscriber) => unknown]>([
   const shop = await openSubscriber("pro");
   await act(shop);
   await shop.edit("pro", { fee: { amount: "30" } });
-  expect((await move(shop)).subscribers).toMatchObject([{ status: "scheduled" }]);
+  expect((await move(shop)).subscribers).toMatchObject([{ status: "scheduled", isLeaving: true }]);
+  expect(await scheduledMoves(shop)).toMatchObject([{ moves: 0 }]);
   await shop.ok(shop.acme.change({ plan: "pro" }));
+  expect(await scheduledMoves(shop)).toMatchObject([{ moves: 1 }]);
   await shop.renew();
   expect(shop.stripe.invoices.at(-1)!.total).toBe(3000);
 });

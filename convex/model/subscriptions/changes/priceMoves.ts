@@ -7,7 +7,7 @@ import { hasSameAddOns } from "../../../../lib/rules/pricing/add-ons";
 import { feeMonthsOf } from "../../../../lib/rules/pricing/fees";
 import { paidTermsOf } from "../../../../lib/rules/pricing/subscriber";
 import { PORTAL_NOTE, previewIdOf } from "../../../../lib/rules/subscriptions/price-move";
-import { isFlatMove, type Item, type Renewal } from "../../../../lib/rules/subscriptions/renewal";
+import { isFlatMove, type Item, leavesPlan, type Renewal } from "../../../../lib/rules/subscriptions/renewal";
 import type { ContractError } from "../../../../lib/shared/errors";
 import { swapItems, itemUpdateParams } from "../../../../lib/providers/stripe/changes";
 import { choiceAtRenewal, keyOfItems } from "../../../../lib/providers/stripe/renewals";
@@ -41,6 +41,7 @@ export const priceMovePageValidator = v.object({
       status: literals("scheduled", "current", "skipped"),
       reason: v.optional(v.string()),
       isOnTrial: v.optional(v.literal(true)),
+      isLeaving: v.optional(v.literal(true)),
       replacesMove: v.optional(v.literal(true)),
       changes: v.optional(v.string()),
       addedPriceIds: v.optional(v.array(v.string())),
@@ -193,7 +194,8 @@ async function moveOrSkip(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[],
     // In a dry run, leave out the missing items. A real run would have added them by now, and so would not need to
     // schedule them.
     const rest = dryRun ? items.filter((item) => !added.includes(item)) : items;
-    return { externalId, ...(await move(ctx, stripe, current, rest, mode)), addedPriceIds };
+    const isLeaving = leavesPlan(current.renewal) || undefined;
+    return { externalId, ...(await move(ctx, stripe, current, rest, mode)), isLeaving, addedPriceIds };
   } catch (thrown) {
     if (!(thrown instanceof ConvexError)) throw thrown;
     const [reason, isOnTrial] = [(thrown.data as ContractError).message, buyer.isOnFirstTrial || undefined];

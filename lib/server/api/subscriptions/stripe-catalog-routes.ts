@@ -49,6 +49,12 @@ const movedPage = z.object({
         .describe("current: it already has the plan's prices"),
       reason: z.string().optional().describe("Why it was skipped"),
       isOnTrial: z.literal(true).optional().describe("Present if a skipped subscriber is on a trial"),
+      isLeaving: z
+        .literal(true)
+        .optional()
+        .describe(
+          "It has canceled, or scheduled another plan. It gets this plan's prices if it takes that back",
+        ),
       replacesMove: z
         .literal(true)
         .optional()
