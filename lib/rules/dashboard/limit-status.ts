@@ -165,7 +165,8 @@ export function allowanceOf({ limitUnits, overdrawnUnits = 0 }: LimitUsage): num
 export function usedShareOf(gauge: LimitUsage | null): number {
   if (gauge?.included) {
     const { units, usedUnits, prepaidUnits } = gauge.included;
-    return usedUnits < units + prepaidUnits ? usedUnits / (units + prepaidUnits) : 0;
+    const leftUnits = Math.max(0, units - usedUnits) + prepaidUnits;
+    return leftUnits > 0 ? gauge.usedUnits / (gauge.usedUnits + leftUnits) : 0;
   }
   if (gauge === null || gauge.limitUnits === null) return 0;
   if (gauge.isExhausted) return 1;

@@ -50,6 +50,7 @@ test.each<[string, object, object, string, string | undefined]>([
   ["below a far limit", priced(1_150, { limitUnits: 9_000 }), {}, "near_included", "tokens"],
   ["that end with the limit", priced(1_150, { limitUnits: 1_200 }), {}, "near_limit", undefined],
   ["before a large pack", priced(1_150, { prepaidLeftUnits: 500 }), {}, "active", "tokens"],
+  ["that are spent, like most of a pack", priced(1_200, { prepaidUsedUnits: 9_500, prepaidLeftUnits: 500 }), {}, "near_included", "tokens"],
   ["beside a near limit", priced(1_190), { limitUnits: 10, usedUnits: 8 }, "near_limit", undefined],
   ["beside a reached cap", priced(1_190, cap(10)), {}, "at_limit", undefined],
   ["beside another feature's overage", priced(5_000), priced(1_000), "near_included", "images"],
