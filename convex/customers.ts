@@ -27,6 +27,7 @@ import {
   filteredCustomers,
   listArgs,
   listCustomers,
+  listedIfMatch,
   standingOf,
   TERMS_READ_MAX,
 } from "./model/dashboard/customerList";
@@ -90,8 +91,9 @@ export const list = serviceQuery({
     });
     const text = query.trim();
     const isFiltered = (filter.only ?? filter.plan ?? filter.version) !== undefined;
-    const linked = text.startsWith("cus_") && !isFiltered ? await findStripeAccount(ctx, text) : null;
-    if (linked !== null) return { customers: [await view(linked)], cursor: null };
+    const linked = text.startsWith("cus_") ? await findStripeAccount(ctx, text) : null;
+    if (linked !== null && (await listedIfMatch(ctx, linked, filter)))
+      return { customers: [await view(linked)], cursor: null };
     if (text !== "" || isFiltered) {
       const listed = await filteredCustomers(ctx, { ...filter, text });
       if (listed === null) return { customers: [], cursor: null };

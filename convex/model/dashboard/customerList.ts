@@ -194,7 +194,11 @@ function isMatch(row: Rollup | null, { only, plan, version }: Filter): boolean {
   );
 }
 
-async function listedIfMatch(ctx: Reader, account: Doc<"accounts">, filter: Filter): Promise<Listed | null> {
+export async function listedIfMatch(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  filter: Filter,
+): Promise<Listed | null> {
   const row = await findRollup(ctx, account._id);
   return isMatch(row, filter) ? { account, row } : null;
 }

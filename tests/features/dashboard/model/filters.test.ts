@@ -61,6 +61,13 @@ test("each filter finds its subscribers, also in the rows of an earlier release"
     { status: "at_limit", stage: "trial", planVersion: 2 },
     { status: "active", stage: "trial_canceling", planVersion: 2 },
   ]);
+  const { stripeCustomerId } = (await backend.readAll<Doc<"accounts">>("accounts")).find(
+    ({ externalId }) => externalId === "old",
+  )!;
+  for (const [plan, customers] of Object.entries({ pro: [{ externalId: "old" }], free: [] }))
+    expect(await service(`GET /customers?query=${stripeCustomerId}&plan=${plan}`)).toMatchObject({
+      customers,
+    });
   expect((await service("GET /customers?query=new&format=csv")).text).toMatch(
     /createdAt,stage,planVersion,includedUnits\r\n.*,pro,near_included,tokens,950,,,.*Z,,2,1000\r\n$/,
   );
