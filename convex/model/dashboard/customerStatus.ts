@@ -1,6 +1,6 @@
 import { hasExternalProvider, NO_PLAN_REASON } from "../../../lib/rules/billing/provider";
 import { isFreePlan } from "../../../lib/rules/billing/prices";
-import { type Stage, stageOf } from "../../../lib/rules/dashboard/customer-filters";
+import type { Stage } from "../../../lib/rules/dashboard/customer-filters";
 import { dailyUsageAndLimit } from "../../../lib/rules/dashboard/daily-usage";
 import {
   type CustomerStatus,
@@ -98,16 +98,15 @@ export async function readStage(state: GateState): Promise<Stage | undefined> {
   const { account } = state;
   const { stripeSubscription: subscription, endedSubscription, hadFee, planChangedAtMs } = account;
   if (closedStatusOf(account) !== null || hasExternalProvider(account)) return undefined;
+  const isEnding = subscription
+    ? subscription.cancelAtMs !== null
+    : account.nextPlanAtMs !== undefined && account.nextPlanKey === undefined;
+  if (isOnFirstTrial(account)) return isEnding ? "trial_canceling" : "trial";
   const plan = await state.plan();
   const hasLeftPlan = !plan && hadFee === true && planChangedAtMs !== undefined;
   const hasLeftSubscription = endedSubscription !== undefined && (!plan || isFreePlan(plan));
-  return stageOf({
-    isOnTrial: isOnFirstTrial(account),
-    isEnding: subscription
-      ? subscription.cancelAtMs !== null
-      : account.nextPlanAtMs !== undefined && account.nextPlanKey === undefined,
-    hasLeft: subscription === undefined && (hasLeftPlan || hasLeftSubscription),
-  });
+  if (subscription === undefined && (hasLeftPlan || hasLeftSubscription)) return "canceled";
+  return isEnding ? "canceling" : undefined;
 }
 
 async function exceededQuantity(state: GateState): Promise<LimitUsage | null> {

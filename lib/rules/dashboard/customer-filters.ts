@@ -12,20 +12,6 @@ export const STAGES = ["trial", "trial_canceling", "canceling", "canceled"] as c
 export const stageValidator = literals(...STAGES);
 export type Stage = Infer<typeof stageValidator>;
 
-export interface StageFacts {
-  readonly isOnTrial: boolean;
-  /** The end of its subscription or plan is scheduled. */
-  readonly isEnding: boolean;
-  /** Its subscription or paid plan has ended, and no other has followed. */
-  readonly hasLeft: boolean;
-}
-
-export function stageOf({ isOnTrial, isEnding, hasLeft }: StageFacts): Stage | undefined {
-  if (isOnTrial) return isEnding ? "trial_canceling" : "trial";
-  if (hasLeft) return "canceled";
-  return isEnding ? "canceling" : undefined;
-}
-
 export const CUSTOMER_FILTERS = [
   "trial",
   "canceled",
