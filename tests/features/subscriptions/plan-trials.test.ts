@@ -127,3 +127,27 @@ test("a trial at 80% sends both threshold events with the same usage, so that an
     (await backend.readAll<Doc<"alerts">>("alerts")).map(({ detail }) => JSON.parse(detail)),
   ).toMatchObject(events.map((type) => ({ type, data: { threshold: 80, usedUnits: 800 } })));
 });
+
+test("a plan warns if its trial cannot use a priced feature", async () => {
+  const { operator } = await openShop();
+  const tiers = {
+    mode: "graduated",
+    tiers: [
+      { upTo: 100, price: "0" },
+      { upTo: null, price: "0.01" },
+    ],
+  };
+  const rows = [
+    [{}, true],
+    [{ trialDays: 0 }, false],
+    [{ included: { tokens: 100 } }, false],
+    [{ includedPerDay: { tokens: 10 } }, false],
+    [{ prices: { tokens: tiers } }, false],
+  ] as const;
+  for (const [index, [fields, warns]] of rows.entries()) {
+    const plan = { name: "Metered", currency: "USD", prices: { tokens: "0.01" }, trialDays: 14, ...fields };
+    expect((await operator(`PUT /plans/metered${index}`, plan)).warnings).toMatchObject(
+      warns ? [{ code: "trial_without_units" }] : [],
+    );
+  }
+});
