@@ -1,4 +1,6 @@
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { compileFunction } from "node:vm";
 import { afterAll, describe, expect, test, vi } from "vitest";
 import type { Job, Outcome, RunningJob } from "../../../lib/sdk/index.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
@@ -199,6 +201,33 @@ describe("the SDK with an attempt", () => {
     expect(result).toMatchObject([{ alreadyCompleted: true }, { alreadyCompleted: false }]);
     await Promise.allSettled([stalled.settle("completed"), first.settle("completed")]);
     expect(await balance()).toEqual({ used: 30, held: 0 });
+  });
+
+  test("the guide's steps are billed once, after a failure and after the customer has run out", async () => {
+    const { client, customer, balance } = await open(25);
+    const guide = readFileSync(new URL("../../../docs/queues.md", import.meta.url), "utf8");
+    const steps = /```js\n(for .*?)```/s.exec(guide)![1]!.replace('"minutes"', '"tokens"');
+    const done: number[] = [];
+    const deliver = (attempt: number) => {
+      const scope = {
+        client,
+        customer,
+        attempt,
+        recordingId: 7,
+        parts: [1, 2, 3].map((id) => ({ id, minutes: 10 })),
+        transcribeAndSave: ({ id }: { id: number }) =>
+          attempt === 1 && id === 2 ? Promise.reject(new Error("Crashed")) : done.push(id),
+      };
+      return compileFunction(
+        `return (async () => {${steps}})()`,
+        Object.keys(scope),
+      )(...Object.values(scope));
+    };
+    await expect(deliver(1)).rejects.toThrow("Crashed");
+    await expect(deliver(2)).rejects.toMatchObject({ code: "limit_reached" });
+    await client.customers.upsert(customer, { limits: { tokens: 100 } });
+    await deliver(3);
+    expect([done, await balance()]).toEqual([[1, 2, 3], { used: 30, held: 0 }]);
   });
 
   test("it needs a key, and never fails open", async () => {
