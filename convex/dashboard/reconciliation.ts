@@ -2,7 +2,6 @@ import { type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
 
 import { BUILT_IN_FEATURES } from "../../lib/rules/billing/features";
-import { needsAttention } from "../../lib/rules/metering/standing";
 import type { Doc, Id } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 import { listFeatures } from "../model/catalog/features";
@@ -14,10 +13,12 @@ import {
   type MeterStatusRow,
   meterStatusRowValidator,
   listMeterStatusRows,
+  TOTAL_REVIEW_KINDS,
 } from "../model/metering/meterStatus";
 import { RECONCILED_FOR_MS } from "../model/metering/reconcileScope";
 import { hasEverHadProvider } from "../model/providers/meters";
 import { anyContainsText, findLastReconciliation } from "../lib/lookups";
+import { reviewsWithStatus } from "../model/reviews/reads";
 import { findRun } from "../lib/runs";
 import schema from "../schema";
 import { accountName } from "../model/records/displayNames";
@@ -143,7 +144,7 @@ async function accountsPerQuery(ctx: Pick<QueryCtx, "db">): Promise<number> {
 
 /**
  * Lists the accounts whose meter still differed from the ledger after the last check, or could not be read, repaired
- * or reported, unless an operator has accepted the difference.
+ * or reported, or has an open review, unless an operator has accepted the difference.
  */
 export const differences = operatorQuery({
   allowReadOnly: true,
@@ -170,6 +171,10 @@ export const differences = operatorQuery({
           findings.push({ accountId: meter.accountId, rank: rank++ });
       }
     }
+    const reviews = await reviewsWithStatus(ctx, "open").order("desc").take(FINDINGS_READ_MAX);
+    const ofTotals = reviews.filter(({ kind }) => TOTAL_REVIEW_KINDS.includes(kind));
+    for (const [rank, { accountId }] of ofTotals.entries())
+      if (accountId !== null) findings.push({ accountId, rank });
     const shown = [];
     // Take findings from each kind in turn. Accepted findings are kept forever, so one kind could otherwise use up the
     // reads.
@@ -192,12 +197,13 @@ export const differences = operatorQuery({
 });
 
 function isWanted(
-  { standing, reading, isAtProvider, differenceUnits }: MeterStatusRow,
+  { standing, reading, isAtProvider, isProblem, differenceUnits }: MeterStatusRow,
   only: Infer<typeof onlyValidator> | undefined,
 ): boolean {
   if (only === undefined) return true;
   if (only === "at_provider") return isAtProvider;
-  if (only === "differs" && standing === "failing") return isAtProvider && differenceUnits !== 0;
+  if (only === "differs" && (standing === "failing" || standing === "needs_review"))
+    return isAtProvider && differenceUnits !== 0;
   if (only === "differs")
     return (
       isAtProvider &&
@@ -205,7 +211,7 @@ function isWanted(
       standing !== "accepted" &&
       standing !== "proven"
     );
-  if (only === "trouble") return needsAttention(standing);
+  if (only === "trouble") return isProblem;
   if (only === "repaired") return standing === "repaired";
   return standing === "confirmed" || standing === "on_its_way";
 }

@@ -3,6 +3,7 @@ import {
   agreementLabel,
   describeDifferences,
   describeFailedMeters,
+  describeRunCounts,
   failedRunAdvice,
 } from "../../app/ops/reconciliation/labels.ts";
 import { planNameLookup } from "../../app/components/billing/plans.ts";
@@ -60,8 +61,16 @@ test.each([
   [[differing(-500)], /^1 meter .*: \$0.50 under-billed\.$/],
   [
     [differing(-500), differing(1_000), differing(null)],
-    /^3 meters .*: \$0.50 under-billed, \$1.00 over-billed\.$/,
+    /^3 meters .*: \$0.50 under-billed, \$1.00 over-billed\. .* 1 meter is not known/,
   ],
 ])("Reconciliation sums the money of %j", (meters, text) => {
-  expect(describeDifferences(meters, false, true)).toMatch(text);
+  expect(describeDifferences(meters, false, "good")).toMatch(text);
+});
+
+test.each([
+  [{ closed_cycle_drift: 1 }, "1 difference"],
+  [{ closed_cycle_drift: 1, accepted_closed_cycle_drift: 1 }, undefined],
+  [{ still_under_billed: 2, accepted_under_billed: 1 }, "1 difference"],
+])("a run with the counts %j warns of %s", (counts, warning) => {
+  expect(describeRunCounts(counts).warning).toBe(warning);
 });

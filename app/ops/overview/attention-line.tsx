@@ -5,7 +5,6 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import { STATUS_GROUPS } from "../../../lib/rules/dashboard/limit-status.ts";
-import { needsAttention } from "../../../lib/rules/metering/standing.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { workerNeedsAttention, PERIODIC_WORKERS, workerState } from "../../../lib/shared/periodic-workers.ts";
 import { Answer } from "../../components/ui/answer.tsx";
@@ -40,12 +39,13 @@ function useItems(): Item[] | undefined {
   const health = useQuery(api.health.forOperators, {});
   const waiting = useQuery(api.dashboard.overview.waiting, {});
   const uninvoiced = useQuery(api.dashboard.overview.uninvoiced, {});
+  const drifted = useQuery(api.dashboard.drift.sightings, {});
   const nowMs = useServerNow(health?.nowMs);
   if (health === undefined || waiting === undefined || counts === undefined || nowMs === null)
     return undefined;
-  if (uninvoiced === undefined || meters === undefined) return undefined;
+  if (uninvoiced === undefined || meters === undefined || drifted === undefined) return undefined;
   const troubled = meters.accounts.flatMap(({ id, meters }) =>
-    meters.flatMap(({ standing }) => (needsAttention(standing) ? id : [])),
+    meters.flatMap(({ isProblem }) => (isProblem ? id : [])),
   );
   const needingAttention = PERIODIC_WORKERS.filter((worker) => {
     const run = health.runs.find(({ name }) => name === worker.name);
@@ -67,6 +67,7 @@ function useItems(): Item[] | undefined {
       "meter problem",
       `/ops/reconciliation${new Set(troubled).size === 1 ? `/${troubled[0]}` : ""}`,
     ),
+    ...open(drifted.length, "plan difference", "/ops/drift"),
     ...open(waiting.openReviews, "open review", "/ops/reviews"),
     ...open(waiting.deadEvents, "failed billing event", "/ops/inbox?status=dead"),
     ...open(waiting.quarantinedEvents, "quarantined event", "/ops/inbox?status=quarantined"),

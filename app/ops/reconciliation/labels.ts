@@ -33,7 +33,7 @@ export const METER_STATUS_LABELS: Record<MeterSyncState, { name: string; tone: T
 };
 
 /** The explanation of each meter status. */
-export const METER_STATUS_EXPLANATIONS: Record<MeterSyncState, string> = {
+const METER_STATUS_EXPLANATIONS: Record<MeterSyncState, string> = {
   proven: "The provider's meter matches the ledger.",
   repaired: "The meter was corrected and now matches the ledger.",
   confirmed: "The provider accepted the ledger's total. The next reconciliation will verify it.",
@@ -48,6 +48,21 @@ export const METER_STATUS_EXPLANATIONS: Record<MeterSyncState, string> = {
   kept_here: "This usage is not sent to a billing provider. Its total is stored locally.",
   unmetered: "This usage was recorded without an active agreement and is not reported.",
 };
+
+/** Returns a meter's status as operators read it. A report without a response may have arrived, so it has not failed. */
+export function describeMeterStatus({
+  standing,
+  hasLostWrite,
+}: {
+  standing: MeterSyncState;
+  hasLostWrite: boolean;
+}): { name: string; tone: Tone; about: string } {
+  if (standing !== "failing" || !hasLostWrite)
+    return { ...METER_STATUS_LABELS[standing], about: METER_STATUS_EXPLANATIONS[standing] };
+  const about =
+    "The result of the last report is not known yet. Holdfast retries until the provider confirms it.";
+  return { name: "Not confirmed", tone: "warn", about };
+}
 
 export const RECONCILIATION_RESULT_TITLES: Record<EvidenceStatus, { title: string; tone: Tone }> = {
   proven: { title: "Verified: the meter matches the ledger", tone: "good" },
@@ -133,14 +148,21 @@ export function describeRunCounts(counts: Readonly<Record<string, number>>): {
 } {
   const of = (name: string) => counts[name] ?? 0;
   const checked = `${formatCount(of("accounts"), "account")}, ${formatCount(of("meters"), "meter")}`;
+  const under = of("still_under_billed") - of("accepted_under_billed");
+  const over = of("still_over_billed") - of("accepted_over_billed");
+  const closed = of("closed_cycle_drift") - of("accepted_closed_cycle_drift");
   const found = [
-    [of("still_under_billed"), "under-billed"],
-    [of("still_over_billed"), "over-billed"],
-    [of("closed_cycle_drift"), "closed with a difference"],
+    [under, "under-billed"],
+    [over, "over-billed"],
+    [closed, "closed with a difference"],
     [of("errors"), "not repaired"],
     [of("unreadable"), "failed to load"],
     [of("repaired"), "repaired"],
     [of("match"), "verified"],
+    [
+      of("accepted_under_billed") + of("accepted_over_billed") + of("accepted_closed_cycle_drift"),
+      "accepted",
+    ],
     [of("kept_here"), "without a provider meter"],
     [of("rebuilt"), "counters rebuilt"],
     [of("unmetered"), "without an agreement"],
@@ -148,7 +170,7 @@ export function describeRunCounts(counts: Readonly<Record<string, number>>): {
   ]
     .filter(([count]) => count !== 0)
     .map(([count, what]) => `${formatUnits(Number(count))} ${what}`);
-  const differences = of("still_under_billed") + of("still_over_billed") + of("closed_cycle_drift");
+  const differences = under + over + closed;
   return {
     checked,
     found: found.length === 0 ? "nothing to compare" : found.join(", "),
@@ -184,16 +206,19 @@ interface ComparedMeter {
   readonly price: { unitPrice: string; currency: string } | null;
 }
 
+const NO_DIFFERENCE_TEXTS = {
+  none: "No difference is known. The first full check runs tonight.",
+  good: "At its last check, every meter equaled its ledger, was repaired, or had an accepted difference.",
+  failed: "The last run failed, so not every meter is checked.",
+} as const;
+
 /** Says whether every meter equals its ledger. Missing and excess money are summed apart, because they would cancel out. */
 export function describeDifferences(
   meters: readonly ComparedMeter[],
   hasMore: boolean,
-  hasRun: boolean,
+  lastRun: "good" | "failed" | undefined,
 ): string {
-  if (meters.length === 0)
-    return hasRun
-      ? "At its last check, every meter equaled its ledger or was repaired."
-      : "No difference is known. The first full check runs tonight.";
+  if (meters.length === 0) return NO_DIFFERENCE_TEXTS[lastRun ?? "none"];
   const moneyOf = (sign: number, word: string): string[] => {
     const amounts = meters.flatMap(({ differenceUnits, price }) => {
       const units = sign * (differenceUnits ?? 0);
@@ -204,5 +229,8 @@ export function describeDifferences(
     );
   };
   const money = [...moneyOf(-1, "under-billed"), ...moneyOf(1, "over-billed")].join(", ");
-  return `${hasMore ? "At least " : ""}${formatCount(meters.length, "meter is", "meters are")} not known to equal the ledger${money && `: ${money}`}.`;
+  const unknownCount = meters.filter(({ differenceUnits }) => differenceUnits === null).length;
+  const which = unknownCount === meters.length ? "" : ` of ${formatCount(unknownCount, "meter")}`;
+  const unknown = unknownCount === 0 ? "" : ` The difference${which} is not known yet.`;
+  return `${hasMore ? "At least " : ""}${formatCount(meters.length, "meter is", "meters are")} not known to equal the ledger${money && `: ${money}`}.${unknown}`;
 }

@@ -13,10 +13,9 @@ import { type Column, Table } from "../../components/ui/table.tsx";
 import { TimeAgo } from "../../components/ui/time.tsx";
 import {
   agreementLabel,
+  describeMeterStatus,
   differenceColourClass,
   formatDifference,
-  METER_STATUS_EXPLANATIONS,
-  METER_STATUS_LABELS,
   RECONCILIATION_RESULT_TITLES,
 } from "./labels.ts";
 import { formatTotal, multiplyPrice } from "../../../lib/rules/billing/money.ts";
@@ -147,16 +146,18 @@ export function MeterDifferenceCell({ meter }: { meter: MeterView }) {
   );
 }
 
-export function MeterStatus({ meter: { standing, reading, isAtProvider } }: { meter: MeterView }) {
+export function MeterStatus({ meter }: { meter: MeterView }) {
+  const { standing, reading, isAtProvider } = meter;
+  const status = describeMeterStatus(meter);
   // True if Stripe has accepted the usage, but Stripe's usage summary does not show the same total.
   const isWaiting = reading?.status === "waiting" && (standing === "confirmed" || standing === "on_its_way");
   const { name, tone } = isWaiting
     ? ({ name: reading.verdict === "over_billed" ? "Over-billed" : "Under-billed", tone: "warn" } as const)
-    : METER_STATUS_LABELS[standing];
+    : status;
   return (
     <span
       className="flex flex-col items-start gap-0.5"
-      title={isWaiting ? RECONCILIATION_RESULT_TITLES.waiting.title : METER_STATUS_EXPLANATIONS[standing]}
+      title={isWaiting ? RECONCILIATION_RESULT_TITLES.waiting.title : status.about}
     >
       <Badge tone={tone}>{name}</Badge>
       {isAtProvider && reading !== null && (

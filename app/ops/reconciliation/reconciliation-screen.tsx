@@ -80,9 +80,10 @@ function Differences(): ReactNode {
   const found = useQuery(api.dashboard.reconciliation.differences, {});
   const runs = useQuery(api.dashboard.reconciliation.runs, { name: "reconciler" });
   const meters = found?.accounts.flatMap((account) => account.meters);
+  const lastRun = runs?.ended[0]?.status;
   const answer = (
-    <Answer label="Summary" isBad={meters && runs && meters.length > 0}>
-      {describeDifferences(meters ?? [], found?.hasMore === true, runs?.ended.length !== 0)}
+    <Answer label="Summary" isBad={meters && runs && (meters.length > 0 || lastRun === "failed")}>
+      {describeDifferences(meters ?? [], found?.hasMore === true, lastRun)}
     </Answer>
   );
   if (found === undefined || found.accounts.length === 0) return answer;

@@ -13,14 +13,15 @@ type Meter = ReconciliationRun["meters"][number];
 
 const LISTED = 10;
 
-const isRepaired = ({ status }: Meter): boolean => status === "repaired_and_confirmed";
+const isSolved = ({ status, isAccepted }: Meter): boolean =>
+  status === "repaired_and_confirmed" || isAccepted === true;
 
 /**
  * A meter's sort order. Meters with a wrong total at the provider come first, because that total is about to be
  * invoiced.
  */
 function rankOf(meter: Meter): number {
-  if (isRepaired(meter)) return 2;
+  if (isSolved(meter)) return 2;
   return meter.verdict === "under_billed" || meter.verdict === "over_billed" ? 0 : 1;
 }
 
@@ -32,7 +33,7 @@ export function RunResult({ ran: { status, counts, meters } }: { ran: Reconcilia
   const notable = meters
     .filter(({ status }) => status !== "proven" && status !== "kept_here")
     .toSorted((a, b) => rankOf(a) - rankOf(b));
-  const needsReview = !notable.every(isRepaired);
+  const needsReview = !notable.every(isSolved);
   const title = {
     good: needsReview ? "Some meters need attention" : "Reconciliation complete",
     failed: `Reconciliation failed: ${describeFailedMeters(counts) ?? "some meters do not match"}`,
@@ -73,6 +74,7 @@ function describeMeter(meter: Meter, all: readonly Meter[], planName: PlanNameLo
     const written = figure(readBackUnits ?? ledgerUnits);
     return `${what}. Wrote ${written} and read back ${written}.`;
   }
+  if (meter.isAccepted) return `${what}. Accepted.`;
   const cause =
     meter.verdict === "closed_cycle_drift" ? "The meter is closed and needs a decision." : meter.cause;
   return `${what}. ${withUnitsNote(error ?? cause ?? "", unit)}${status === "needs_review" ? " See Reviews." : ""}`;

@@ -7,6 +7,7 @@ import { evidenceStatusValidator, verdictValidator } from "../../tables/validato
 import { reviewClosedDrift } from "../ledger/meterReviews";
 import { AccountReader } from "../pricing/reader";
 import { type ReconciliationFinding, isMeterAtProvider } from "../providers/meters";
+import { isDifferenceDecided } from "./meterStatus";
 
 /** Stores what reconciliation found. A finding that repeats the last one only updates its time and its error. */
 
@@ -29,6 +30,8 @@ export const resultValidator = comparisonValidator.extend({
   readBackUnits: nullableNumber,
   error: nullableString,
   isNew: v.boolean(),
+  /** Set if the difference needed a review, which is resolved. */
+  isAccepted: v.optional(v.literal(true)),
 });
 export type Result = Infer<typeof resultValidator>;
 
@@ -54,5 +57,6 @@ export async function saveReconciliationFinding(
   } else if (stored !== null) await ctx.db.patch(stored._id, { seenAtMs: atMs, error: result.error });
   if (result.verdict === "closed_cycle_drift")
     await reviewClosedDrift(new AccountReader(ctx, account, atMs), meter, result, isNew);
-  return { ...result, isNew };
+  const isAccepted = result.status === "needs_review" && (await isDifferenceDecided(ctx, meter));
+  return { ...result, isNew, ...(isAccepted && { isAccepted }) };
 }

@@ -7,6 +7,7 @@ import {
   METER_SYNC_STATES,
   type MeterSyncFacts,
   meterSyncStateOf,
+  needsAttention,
 } from "../../../lib/rules/metering/standing";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -17,8 +18,14 @@ import { evidenceStatusValidator, verdictValidator } from "../../tables/validato
 import { pricedLinesOf } from "../ledger/lines";
 import { RECONCILED_FOR_MS } from "./reconcileScope";
 import { AccountReader } from "../pricing/reader";
-import { isMeterAtProvider, isShortfallWaived, PROVIDER_REVIEW_KINDS } from "../providers/meters";
-import { newestReview } from "../reviews/reads";
+import { acceptedBeforeMs } from "../ledger/unreported";
+import {
+  type DeltaStatus,
+  deltaStatusOf,
+  isMeterAtProvider,
+  PROVIDER_REVIEW_KINDS,
+} from "../providers/meters";
+import { reviewsAbout } from "../reviews/reads";
 
 /**
  * Builds the operator's view of a meter: its total in the ledger, the total last sent, the provider's total, and the
@@ -32,6 +39,15 @@ type Reader = Pick<QueryCtx, "db">;
  * still get late usage, and plan changes within those cycles.
  */
 const METERS_OF_FEATURE_MAX = 6;
+
+/** The kinds of review that decide about a meter's total. */
+export const TOTAL_REVIEW_KINDS: readonly Doc<"reviews">["kind"][] = [
+  "late_usage",
+  "closed_cycle_drift",
+  ...PROVIDER_REVIEW_KINDS,
+];
+/** How many of a meter's newest reviews are read. A meter has at most one open review of each kind. */
+const REVIEWS_READ_MAX = 50;
 
 /**
  * The last total that was sent (lib/rules/metering/report-state.ts), and when the provider confirmed it.
@@ -63,6 +79,10 @@ export const meterStatusRowValidator = v.object({
   sent: v.union(v.object({ totalUnits: v.number(), atMs: v.number() }), v.null()),
   differenceUnits: v.union(v.number(), v.null()),
   sendError: v.union(v.string(), v.null()),
+  /** Whether the provider may have applied a report that it did not confirm. */
+  hasLostWrite: v.boolean(),
+  /** Whether the status needs an operator, or Stripe's total lacks the usage that it accepted. */
+  isProblem: v.boolean(),
   /** The meter's state after the last reconciliation. `atMs` is when that state was last seen. */
   reading: v.union(
     v.object({
@@ -142,7 +162,7 @@ async function view(reader: AccountReader, meter: Doc<"meters">): Promise<MeterS
   const hasProvider = await isMeterAtProvider(ctx, meter, account);
   const { _id: id, feature, cycle, cycleEndMs, agreementId } = meter;
   const ledgerUnits = await ledgerUnitsOf(ctx, id);
-  const { standing, found, facts } = await loadStanding(ctx, meter, hasProvider, ledgerUnits);
+  const { standing, found, facts, deltas } = await loadStanding(ctx, meter, hasProvider, ledgerUnits);
   const { reading, sent, sendError } = facts;
   const shown = found === null || reading === null ? null : shownReading(found, reading);
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
@@ -151,31 +171,44 @@ async function view(reader: AccountReader, meter: Doc<"meters">): Promise<MeterS
   const newest = (await pricedLinesOf(reader, meter)).at(-1)?.price ?? null;
   const unitPrice = flatUnitPriceOf(newest);
   const price = newest === null || unitPrice === null ? null : { unitPrice, currency: newest.currency };
-  const differenceUnits = differenceUnitsOf(facts);
-  return { ...identity, price, ledgerUnits, differenceUnits, sent, sendError, reading: shown, standing };
+  // A partial read does not show the provider's whole total.
+  const isUnknown = deltas?.isReadPartly && (reading?.status !== "proven" || needsAttention(standing));
+  return {
+    ...identity,
+    price,
+    ledgerUnits,
+    differenceUnits: isUnknown ? null : differenceUnitsOf(facts),
+    sent,
+    sendError,
+    hasLostWrite: facts.lostWriteAtMs !== null,
+    isProblem: needsAttention(standing) || (deltas?.hasGap ?? false),
+    reading: shown,
+    standing,
+  };
 }
 
-/** Loads a meter's report state and latest reconciliation result, and derives the meter's status. */
-async function loadStanding(
-  ctx: Reader,
-  { _id: meterId, agreementId }: Doc<"meters">,
-  hasProvider: boolean,
-  ledgerUnits: number,
-) {
-  const { confirmed, error, lastOutcome } = await reportStateOf(ctx, meterId);
-  const sendError = lastOutcome === "failed" || lastOutcome === "unknown" ? (error ?? "no response") : null;
-  const found = await findLastReconciliation(ctx, meterId);
-  const reading = found === null ? null : readingOf(found);
+/** Loads a meter's report state, latest reconciliation result and reviews, and derives the meter's status. */
+async function loadStanding(ctx: Reader, meter: Doc<"meters">, hasProvider: boolean, ledgerUnits: number) {
+  const { confirmed, error, lastOutcome, pending, unsure } = await reportStateOf(ctx, meter._id);
+  const found = await findLastReconciliation(ctx, meter._id);
+  const deltas = await deltaStatusOf(ctx, meter);
+  // A local total is on no invoice, so its reviews matter only once a run has found a difference.
+  const review =
+    hasProvider || found?.status === "needs_review" ? await reviewStateOf(ctx, meter, deltas) : null;
+  const lostAtMs = unsure === null || unsure.isResultKnown ? null : unsure.sinceMs;
   const facts: MeterSyncFacts = {
-    isMetered: agreementId !== null,
+    isMetered: meter.agreementId !== null,
     isAtProvider: hasProvider,
     ledgerUnits,
     sent: confirmed,
-    sendError,
-    reading,
-    isAccepted: found?.status === "needs_review" && (await isDecided(ctx, meterId)),
+    sendError: lastOutcome === "failed" || lastOutcome === "unknown" ? (error ?? "no response") : null,
+    lostWriteAtMs: pending !== null || deltas?.hasLostDelta ? Infinity : lostAtMs,
+    reading: found === null ? null : readingOf(found),
+    review,
+    isUnsentAccepted:
+      review === "decided" && (deltas?.isWaived || (await acceptedBeforeMs(ctx, meter._id)) !== null),
   };
-  return { standing: meterSyncStateOf(facts), found, facts };
+  return { standing: meterSyncStateOf(facts), found, facts, deltas };
 }
 
 /**
@@ -199,11 +232,17 @@ function shownReading({ verdict, error }: Doc<"evidence">, reading: LastReconcil
 }
 
 /** Whether an operator has decided about the meter's difference, and no new review of it is open. */
-async function isDecided(ctx: Reader, subject: Id<"meters">): Promise<boolean> {
-  let hasDecision = false;
-  for (const kind of ["late_usage", "closed_cycle_drift", ...PROVIDER_REVIEW_KINDS] as const) {
-    if ((await newestReview(ctx, kind, subject, "open")) !== null) return false;
-    hasDecision ||= (await newestReview(ctx, kind, subject, "decided")) !== null;
-  }
-  return hasDecision || (await isShortfallWaived(ctx, subject));
+export async function isDifferenceDecided(ctx: Reader, meter: Doc<"meters">): Promise<boolean> {
+  return (await reviewStateOf(ctx, meter, await deltaStatusOf(ctx, meter))) === "decided";
+}
+
+async function reviewStateOf(
+  ctx: Reader,
+  meter: Doc<"meters">,
+  deltas: DeltaStatus | null,
+): Promise<MeterSyncFacts["review"]> {
+  const reviews = await reviewsAbout(ctx, meter._id).order("desc").take(REVIEWS_READ_MAX);
+  const statuses = reviews.flatMap(({ kind, status }) => (TOTAL_REVIEW_KINDS.includes(kind) ? status : []));
+  if (statuses.includes("open")) return "open";
+  return statuses.includes("decided") || deltas?.isWaived ? "decided" : null;
 }

@@ -34,6 +34,7 @@ export const meterResultValidator = v.object({
   status: evidenceStatusValidator,
   cause: v.union(v.string(), v.null()),
   error: v.union(v.string(), v.null()),
+  isAccepted: v.optional(v.literal(true)),
 });
 export type MeterResult = Infer<typeof meterResultValidator>;
 
@@ -141,6 +142,7 @@ function record(
     status,
     cause,
     error,
+    isAccepted,
   } = result;
   run.count("meters");
   // For a meter without a provider, only a total that Holdfast itself stores was compared. That verifies nothing, so
@@ -153,6 +155,7 @@ function record(
     (status === "waiting" || status === "needs_review")
   )
     run.count(`still_${verdict}`);
+  if (isAccepted) run.count(`accepted_${verdict}`);
   if (status === "error") run.count("errors");
   if (result.isNew) run.count("evidence");
   const { meterId, feature, cycle, agreementId } = target;
@@ -166,7 +169,7 @@ function record(
   };
   const totals = { ledgerUnits, sentUnits, meterUnits, readBackUnits };
   run.report(
-    { ...meter, ...totals, verdict, status, cause, error },
+    { ...meter, ...totals, verdict, status, cause, error, isAccepted },
     status === "proven" || status === "kept_here",
   );
 }

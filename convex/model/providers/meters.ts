@@ -5,7 +5,7 @@ import type { MeterReading } from "../../../lib/rules/metering/report-outcome";
 import type { Doc } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
 import { applyStripeDecision, STRIPE_REVIEW_KINDS, stripeGapOf } from "./stripe/decisions";
-import { destinationOf, findOutbox, findStripeMeter } from "./stripe/destination";
+import { findOutbox, findStripeMeter, type MeterPlace, stripeTargetOf } from "./stripe/destination";
 import { claimDelta, deltaClaimValidator } from "./stripe/outbox";
 import { buildStripeReconciliation } from "./stripe/reconcile";
 import { type EventSender, sendMeterEvent } from "./stripe/adapter";
@@ -47,16 +47,16 @@ export const PROVIDER_REVIEW_KINDS: readonly Doc<"reviews">["kind"][] = STRIPE_R
  */
 export async function providerOfMeter(
   ctx: Reader,
-  meter: Doc<"meters">,
+  meter: MeterPlace,
   account: Doc<"accounts">,
 ): Promise<MeterProviderName> {
-  return (await destinationOf(ctx, meter)) === null ? account.provider : "stripe";
+  return (await stripeTargetOf(ctx, meter)) === null ? account.provider : "stripe";
 }
 
 /** Whether the meter's total is reported to a billing provider. False if it is only stored locally. */
 export async function isMeterAtProvider(
   ctx: Reader,
-  meter: Doc<"meters">,
+  meter: MeterPlace,
   account: Doc<"accounts">,
 ): Promise<boolean> {
   return hasExternalProvider({ provider: await providerOfMeter(ctx, meter, account) });
@@ -90,12 +90,29 @@ export const sendDelta: (ctx: ActionCtx, claim: DeltaClaim, sender?: DeltaSender
 /** Returns the persistent difference between the units that a provider accepted for a meter and the total that it shows. */
 export const providerGapOf: typeof stripeGapOf = stripeGapOf;
 
-/**
- * Whether a closed meter needs no review, because its shortfall is below the smallest amount that its provider can
- * collect.
- */
-export async function isShortfallWaived(ctx: Reader, meterId: Doc<"meters">["_id"]): Promise<boolean> {
-  return (await findOutbox(ctx, meterId))?.isWaived ?? false;
+/** What a meter's status needs to know about its deltas. */
+export interface DeltaStatus {
+  /** The closed meter needs no review, because its shortfall is below the smallest amount that can be collected. */
+  readonly isWaived: boolean;
+  /** A delta may have arrived without a confirmation. */
+  readonly hasLostDelta: boolean;
+  /** The last read left out the newest deltas. */
+  readonly isReadPartly: boolean;
+  /** The provider's total differs from the deltas that it accepted, and its lag does not explain that. */
+  readonly hasGap: boolean;
+}
+
+/** Returns null if the meter has sent no deltas. */
+export async function deltaStatusOf(ctx: Reader, meter: Doc<"meters">): Promise<DeltaStatus | null> {
+  const row = meter.agreementId?.startsWith("stripe:") ? await findOutbox(ctx, meter._id) : null;
+  if (row === null) return null;
+  const { pending, reading, gapSinceMs } = row.state;
+  return {
+    isWaived: row.isWaived ?? false,
+    hasLostDelta: pending !== null && pending.rejections < pending.attempts,
+    isReadPartly: reading?.isPartial ?? false,
+    hasGap: gapSinceMs !== null,
+  };
 }
 
 /** Applies an operator's acceptance of a provider-specific review. Returns null for any other kind of review. */

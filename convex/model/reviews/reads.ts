@@ -27,6 +27,11 @@ export function reviewsOfSubject(
     );
 }
 
+/** A query for the reviews of every kind and status that are about one subject. */
+export function reviewsAbout({ db }: Reader, subject: string): Reviews {
+  return db.query("reviews").withIndex("by_subject", (q) => q.eq("subject", subject));
+}
+
 export function newestReview(
   ctx: Reader,
   kind: ReviewKindName,

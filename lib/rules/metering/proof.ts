@@ -49,16 +49,16 @@ export function describeMeterVerification(
   // A review's decision changed the ledger, and `found` already explains that.
   if (reading.status === "needs_review" && standing === "proven") return found;
   if (ledgerUnits === reading.ledgerUnits) return found;
-  const then = standing === "failing" ? FAILING_THEN : "the next check will verify it.";
+  const then = SINCE_TEXTS[standing] ?? "the next check will verify it.";
   return `${found} The ledger total has since changed to ${formatAmount(ledgerUnits, unit)}; ${then}`;
 }
 
-/**
- * The text for a failed report. It mentions an operator's review because retries cannot succeed after the meter has
- * closed.
- */
-const FAILING_THEN =
-  "reporting it failed. Retries continue, and an operator reviews it if the meter has closed.";
+/** What has become of usage since the last check. Retries cannot succeed after the meter has closed. */
+const SINCE_TEXTS: Partial<Record<MeterSyncState, string>> = {
+  failing: "reporting it failed. Retries continue, and an operator reviews it if the meter has closed.",
+  needs_review: "an operator will review the difference.",
+  accepted: "an operator accepted the difference.",
+};
 
 function foundText(reading: ReconciledReading, standing: MeterSyncState, time: string, unit: Unit): string {
   const count = (units: number | null): string =>
@@ -81,9 +81,7 @@ function foundText(reading: ReconciledReading, standing: MeterSyncState, time: s
     case "error": {
       const isChanged = meterUnits !== null && meterUnits !== foundUnits;
       const then = isChanged ? `. After ${count(ledgerUnits)} was sent, it showed ${count(meterUnits)}` : "";
-      return standing === "error"
-        ? `The meter ${differed}${then}. A repair is in progress.`
-        : `The meter ${differed}${then}. The ledger total has since been resent.`;
+      return `The meter ${differed}${then}. ${standing === "error" ? "A repair is in progress." : "An operator will review the difference."}`;
     }
     case "needs_review":
       if (standing === "proven") {

@@ -11,6 +11,13 @@ import {
 import type { DeferredTotal } from "../billing/provider.ts";
 import { WAIT_MS_MAX } from "../../shared/due.ts";
 
+interface UnconfirmedAttempt {
+  readonly retryAfterMs: number | null;
+  readonly error: string;
+  /** See `ReportState.unsure`. */
+  readonly isResultKnown?: true;
+}
+
 /** The outcome of sending a total. `not_started` means that the deadline for starting the write had passed. */
 export type SendOutcome =
   | { readonly kind: "confirmed" }
@@ -21,7 +28,7 @@ export type SendOutcome =
       /** The provider refused a total of 0. */
       readonly isZeroRejected?: true;
     }
-  | { readonly kind: "unknown"; readonly retryAfterMs: number | null; readonly error: string }
+  | ({ readonly kind: "unknown" } & UnconfirmedAttempt)
   | { readonly kind: "not_started" }
   | DeferredTotal;
 
@@ -33,6 +40,8 @@ export type MeterWriteResult =
       readonly committed: "no" | "unknown";
       readonly retryAfterMs: number | null;
       readonly message: string;
+      /** The provider responded with 503, which almost always means that it did not process the request. */
+      readonly isUnavailable?: boolean;
     };
 
 /**
@@ -42,7 +51,8 @@ export type MeterWriteResult =
 export function outcomeOf(writeResult: MeterWriteResult): SendOutcome {
   if (writeResult.kind !== "failed") return { kind: "confirmed" };
   const { committed, retryAfterMs, message: error } = writeResult;
-  return { kind: committed === "no" ? "failed" : "unknown", retryAfterMs, error };
+  if (committed === "no") return { kind: "failed", retryAfterMs, error };
+  return { kind: "unknown", retryAfterMs, error, ...(writeResult.isUnavailable && { isResultKnown: true }) };
 }
 
 export type ReportUpdate =
@@ -151,6 +161,7 @@ export function applyReadBack(
   const { pending, lastTotalUnits } = state;
   if (state.version !== version || pending !== null || state.unsure === null) return { kind: "stale" };
   const { readerUntilMs: _, ...unsure } = state.unsure;
+  const { seenAtMs: _seen, ...unseen } = unsure;
   const { reading, sentAtMs } = read;
   if (lastTotalUnits !== null && showsTotal(reading, lastTotalUnits)) {
     const confirmed = { totalUnits: lastTotalUnits, atMs: sentAtMs };
@@ -175,7 +186,7 @@ export function applyReadBack(
       ...state,
       resend: true,
       notBeforeMs,
-      unsure: { sinceMs: unsure.sinceMs, readNotBeforeMs },
+      unsure: { ...unseen, readNotBeforeMs },
     };
     return settled(lost, notBeforeMs);
   }
@@ -189,9 +200,8 @@ export function applyReadBack(
   const waitMs = reading.kind === "read" && state.attempts <= 1 ? 0 : backoffWait(attempts, meter, nowMs);
   const notBeforeMs = nowMs + waitMs;
   const readNotBeforeMs = Math.max(unsure.readNotBeforeMs, notBeforeMs);
-  const { sinceMs } = unsure;
   return settled(
-    { ...state, resend: true, attempts, notBeforeMs, error, unsure: { sinceMs, readNotBeforeMs } },
+    { ...state, resend: true, attempts, notBeforeMs, error, unsure: { ...unseen, readNotBeforeMs } },
     notBeforeMs,
   );
 }
@@ -219,13 +229,14 @@ function settleConfirmed(
 
 function settleUnknown(
   state: ReportState,
-  outcome: { readonly retryAfterMs: number | null; readonly error: string },
+  outcome: UnconfirmedAttempt,
   meter: { readonly closesAtMs: number },
   nowMs: number,
 ): ReportUpdate {
   const attempts = state.attempts + 1;
   const notBeforeMs = nowMs + waitFor(attempts, outcome.retryAfterMs, meter, nowMs);
-  const unsure = newUnconfirmedWrite(nowMs);
+  const isResultKnown = outcome.isResultKnown && (state.unsure === null || state.unsure.isResultKnown);
+  const unsure = { ...newUnconfirmedWrite(nowMs), ...(isResultKnown && { isResultKnown }) };
   return settled(
     { ...state, lastOutcome: "unknown", unsure, attempts, notBeforeMs, error: outcome.error },
     unsure.readNotBeforeMs,

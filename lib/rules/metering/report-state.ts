@@ -62,12 +62,15 @@ export interface ReportState {
    * - `seenAtMs`: when the first of the two read-backs was sent.
    * - `readerUntilMs`: the end of one reader's claim on the read-back. The claim keeps concurrent readers from counting
    *   one failure several times.
+   * - `isResultKnown`: each of the attempts got a 503, or was confirmed and read back. The meter is checked all the same,
+   *   but screens take its total to be the one last read.
    */
   readonly unsure: {
     readonly sinceMs: number;
     readonly readNotBeforeMs: number;
     readonly seenAtMs?: number;
     readonly readerUntilMs?: number;
+    readonly isResultKnown?: true;
   } | null;
   /** The total has to be written again, even if it is the one written last. */
   readonly resend: boolean;
@@ -134,7 +137,7 @@ export function withLeaseExpiry(stored: ReportState, nowMs: number): ReportState
 function withoutOldClock(state: ReportState, nowMs: number): ReportState {
   const { notBeforeMs, unsure } = state;
   const lastMs = latestPlausibleDueMs(nowMs);
-  const isUnsureAhead = unsure !== null && Math.max(...Object.values(unsure)) > lastMs;
+  const isUnsureAhead = unsure !== null && Math.max(...Object.values(unsure).map(Number)) > lastMs;
   if (notBeforeMs <= lastMs && !isUnsureAhead) return state;
   return {
     ...state,

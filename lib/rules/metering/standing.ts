@@ -1,9 +1,13 @@
 import type { EvidenceStatus } from "./reconcile.ts";
+import { LATE_WRITE_WINDOW_MS } from "./report-state.ts";
 
 /*
  * Derives a meter's current status, called its standing, from the last reconciliation and what has happened since.
  * Reading the provider's total verifies it for one instant only, so the result no longer counts once the ledger has
  * changed.
+ *
+ * A problem stays until the same kind of step succeeds: a failed read until a read, a failed repair until a read shows
+ * the ledger's total, and a review until it is closed. An accepted write proves nothing about the provider's total.
  */
 
 /** The result of the meter's last reconciliation, and when it was last seen. */
@@ -33,9 +37,16 @@ export interface MeterSyncFacts {
   readonly sent: { readonly totalUnits: number; readonly atMs: number } | null;
   /** Why the last report failed, or null if it succeeded. */
   readonly sendError: string | null;
+  /**
+   * When a write last ended without showing whether it was applied, or null if there is no such write. It is infinite
+   * while a write is in flight.
+   */
+  readonly lostWriteAtMs: number | null;
   readonly reading: LastReconciliation | null;
-  /** Whether an operator has accepted the difference. */
-  readonly isAccepted: boolean;
+  /** `open` if a review of the meter's total is open, or else `decided` if one was resolved. */
+  readonly review: "open" | "decided" | null;
+  /** Whether the meter closed with unreported usage, which was accepted or is too little to collect. */
+  readonly isUnsentAccepted: boolean;
 }
 
 export const METER_SYNC_STATES = [
@@ -53,7 +64,7 @@ export const METER_SYNC_STATES = [
   "unreadable",
   /** The last run's repair failed, or the read-back did not show it. */
   "error",
-  /** The meter closed with a difference, which needs an operator's decision. */
+  /** The meter has a difference that needs an operator's decision. */
   "needs_review",
   /** The meter closed with a difference that an operator has accepted. */
   "accepted",
@@ -93,44 +104,50 @@ export function meterSyncStateOf(facts: MeterSyncFacts): MeterSyncState {
 
 /**
  * The provider's total minus the ledger's, or null if it is not known. Usage that waits for its report is no difference,
- * so both totals are those of the last check, unless reports fail.
+ * so a meter without a problem has the difference of its last check.
  */
 export function differenceUnitsOf(facts: MeterSyncFacts): number | null {
-  const { ledgerUnits, sent, reading } = facts;
-  if (meterSyncStateOf(facts) === "failing") {
-    const isReadLast = reading !== null && reading.atMs >= (sent?.atMs ?? 0);
-    return ((isReadLast ? reading.meterUnits : null) ?? sent?.totalUnits ?? 0) - ledgerUnits;
+  const { reading } = facts;
+  const standing = meterSyncStateOf(facts);
+  const hasDiffered = reading?.status === "waiting" || reading?.status === "needs_review";
+  if (needsAttention(standing) || standing === "accepted" || hasDiffered) {
+    const meterUnits = currentMeterUnitsOf(facts);
+    return meterUnits === null ? null : meterUnits - facts.ledgerUnits;
   }
-  if (reading?.meterUnits == null) return null;
-  // Resolving a closed meter's review changes the ledger, and no new check follows.
-  return reading.meterUnits - (reading.status === "needs_review" ? ledgerUnits : reading.ledgerUnits);
+  return reading?.meterUnits == null ? null : reading.meterUnits - reading.ledgerUnits;
 }
 
-function standingOfTotal({
-  ledgerUnits,
-  sent,
-  sendError,
-  reading,
-  isAccepted,
-}: MeterSyncFacts): MeterSyncState {
-  const isConfirmed = sent !== null && sent.totalUnits === ledgerUnits;
+/** The total that was last read from the provider, or null if a write may have changed it since. */
+function currentMeterUnitsOf({ sent, lostWriteAtMs, reading }: MeterSyncFacts): number | null {
+  if (reading === null) return sent === null && lostWriteAtMs === null ? 0 : null;
+  const isWrittenSince = sent !== null && sent.atMs > reading.atMs;
+  const mayArriveLate = lostWriteAtMs !== null && lostWriteAtMs + LATE_WRITE_WINDOW_MS > reading.atMs;
+  return isWrittenSince || mayArriveLate ? null : reading.meterUnits;
+}
+
+function standingOfTotal(facts: MeterSyncFacts): MeterSyncState {
+  const { ledgerUnits, sent, sendError, reading, review, isUnsentAccepted } = facts;
+  if (review === "open") return "needs_review";
+  if (reading?.status === "error" || reading?.status === "unreadable") return reading.status;
+  const isConfirmed = (sent?.totalUnits ?? null) === ledgerUnits;
+  const isFailing = sendError !== null && !isConfirmed && !isUnsentAccepted;
+  if (reading?.status === "needs_review") {
+    if (review !== "decided") return "needs_review";
+    // A review's decision has made the ledger equal to the provider's total for the closed meter.
+    if (reading.meterUnits === ledgerUnits) return "proven";
+    // A Stripe meter can still be open after a decision, and then fail to report new usage.
+    return isFailing ? "failing" : "accepted";
+  }
   if (reading !== null) {
-    const { status } = reading;
-    if (status === "needs_review") {
-      // A review's decision has made the ledger equal to the provider's total for the closed meter.
-      if (isAccepted && reading.meterUnits === ledgerUnits) return "proven";
-      return isAccepted ? "accepted" : "needs_review";
-    }
-    const isOvertaken = isConfirmed && sent.atMs > reading.atMs;
-    if ((status === "error" || status === "unreadable") && !isOvertaken) return status;
     const isShown = reading.meterUnits === ledgerUnits || isAtMinimum(reading);
     // After 5,000 more units are reported and then refunded, the ledger equals the reading again, but the meter does not.
     const isOverwritten = sent !== null && sent.atMs > reading.atMs && !isConfirmed;
     if (isShown && reading.ledgerUnits === ledgerUnits && !isOverwritten) {
-      return status === "repaired_and_confirmed" && !reading.isSeenAgain ? "repaired" : "proven";
+      return reading.status === "repaired_and_confirmed" && !reading.isSeenAgain ? "repaired" : "proven";
     }
   }
   if (isConfirmed) return "confirmed";
-  if (sendError !== null) return "failing";
-  return ledgerUnits === 0 && sent === null ? "empty" : "on_its_way";
+  if (isFailing) return "failing";
+  if (ledgerUnits === 0 && sent === null) return "empty";
+  return isUnsentAccepted ? "accepted" : "on_its_way";
 }

@@ -13,7 +13,7 @@ import { Panel } from "../../../components/ui/panel.tsx";
 import { TimeAgo } from "../../../components/ui/time.tsx";
 import { useFeatureName, useFeatureUnit, useFigure } from "../../../components/billing/use-features.ts";
 import { MeterDifferenceCell, providerTotalOf, type MeterView } from "../meter-table.tsx";
-import { METER_STATUS_LABELS, METER_STATUS_EXPLANATIONS } from "../labels.ts";
+import { describeMeterStatus } from "../labels.ts";
 import { useKindePlanName } from "../../../components/billing/kinde-plans.tsx";
 import type { PlanNameLookup } from "../../../components/billing/plans.ts";
 
@@ -30,7 +30,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
   const { standing, sendError, ledgerUnits, isAtProvider } = meter;
   // Without a provider, the total is kept only in Holdfast, so nothing is sent or read.
   const { sent, reading } = isAtProvider ? meter : { sent: null, reading: null };
-  const { name, tone } = METER_STATUS_LABELS[standing];
+  const { name, tone, about } = describeMeterStatus(meter);
   const meterUnits = providerTotalOf(meter);
   const isGood = GOOD.includes(standing);
   const Icon: LucideIcon = isGood ? CircleCheck : needsAttention(standing) ? CircleAlert : CircleDashed;
@@ -69,7 +69,11 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
         <Number
           name="Difference"
           value={<MeterDifferenceCell meter={meter} />}
-          age={isAtProvider && (standing === "failing" ? "now" : "at the last check")}
+          age={
+            isAtProvider &&
+            meter.differenceUnits !== null &&
+            (needsAttention(standing) ? "now" : "at the last check")
+          }
         />
       </dl>
       <div className="flex gap-2.5 text-sm">
@@ -78,11 +82,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
           className={`mt-0.5 size-4 shrink-0 ${isGood ? "text-good" : needsAttention(standing) ? "text-bad" : "text-muted"}`}
         />
         <div className="flex min-w-0 flex-col items-start gap-2">
-          <p>
-            {isGood && reading !== null && isAtMinimum(reading)
-              ? ZERO_REJECTED_CAUSE
-              : METER_STATUS_EXPLANATIONS[standing]}
-          </p>
+          <p>{isGood && reading !== null && isAtMinimum(reading) ? ZERO_REJECTED_CAUSE : about}</p>
           {error !== null && needsAttention(standing) && (
             <p className="break-words text-muted">{withUnitsNote(error, unit)}</p>
           )}

@@ -14,6 +14,20 @@ type Reader = Pick<QueryCtx, "db">;
  * agreement is with Stripe, and its feature had a Stripe event name before the meter closed.
  */
 export async function destinationOf(ctx: Reader, meter: Doc<"meters">): Promise<Destination | null> {
+  const target = await stripeTargetOf(ctx, meter);
+  return target && { meterId: meter._id, ...target };
+}
+
+/** A meter, which has no id before its first entry. */
+export type MeterPlace = Pick<Doc<"meters">, "agreementId" | "feature" | "cycleStartMs" | "cycleEndMs"> & {
+  readonly _id?: Id<"meters">;
+};
+
+/** Like `destinationOf`, but also for a meter that is not stored yet. */
+export async function stripeTargetOf(
+  ctx: Reader,
+  meter: MeterPlace,
+): Promise<Omit<Destination, "meterId"> | null> {
   const { _id: meterId, agreementId, cycleStartMs, cycleEndMs } = meter;
   // Check the id's prefix first, which saves reading the billing agreement of a meter that is not Stripe's.
   const agreement = agreementId?.startsWith("stripe:") ? await findAgreement(ctx, agreementId) : null;
@@ -26,10 +40,9 @@ export async function destinationOf(ctx: Reader, meter: Doc<"meters">): Promise<
   const eventName =
     stripe !== undefined && stripe.sinceMs <= Math.min(endMs, cycleEndMs - 1)
       ? stripe.eventName
-      : (await findOutbox(ctx, meterId))?.state.eventName;
+      : meterId && (await findOutbox(ctx, meterId))?.state.eventName;
   if (eventName === undefined) return null;
   return {
-    meterId,
     customerId: agreement.stripeCustomerId,
     eventName,
     span: { startMs, endMs, cycleEndMs },

@@ -47,6 +47,10 @@ const meterResult = z
     status: reconciliationStatus,
     cause: z.string().nullable(),
     error: z.string().nullable(),
+    isAccepted: z
+      .literal(true)
+      .optional()
+      .describe("Set in a run's result if the difference's review is resolved"),
   })
   .describe("A meter's ledger, last reported and provider totals");
 

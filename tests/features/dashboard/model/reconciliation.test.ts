@@ -77,7 +77,7 @@ describe("a meter on the screen", () => {
         standing: "failing",
         ledgerUnits: 0,
         sent: { totalUnits: 5_000 },
-        differenceUnits: 5_000,
+        differenceUnits: isVerified ? 5_000 : null,
       };
       expect(await differences()).toMatchObject([{ id: kinde.accountId, meters: [meter] }]);
       for (const only of ["trouble", "differs"])
@@ -91,6 +91,42 @@ describe("a meter on the screen", () => {
       expect(await differences()).toEqual([]);
     },
   );
+
+  test.each([
+    ["status_503", { differenceUnits: -1_005, hasLostWrite: false }],
+    ["lost_reply", { differenceUnits: null, hasLostWrite: true }],
+  ] as const)("after a failed repair and 1,000 more clicks, %s leaves %o", async (fault, shown) => {
+    await kinde.signIn();
+    await clicks(5);
+    await kinde.fault("status_503", { count: 100 });
+    await kinde.ledger.reconcile(kinde.accountId);
+    await kinde.endFaults();
+    await kinde.fault(fault, { count: 100 });
+    await kinde.ledger.clicks(kinde.accountId, 1, { units: 1_000 });
+    await kinde.advance(10_000);
+    await kinde.ledger.report();
+    expect(await meterThere()).toMatchObject({ standing: "error", isProblem: true, ...shown });
+  });
+
+  test("that closes with unreported usage needs a review, and is then accepted by every run", async () => {
+    const there = operatorCaller(kinde.backend);
+    await kinde.signIn();
+    await kinde.ledger.clicks(kinde.accountId, 1, { units: 500 });
+    await kinde.advance(1);
+    await kinde.changePlan("customer_pro_plan");
+    await kinde.backend.action("model/providers/syncAgreements:run", { accountId: kinde.accountId });
+    await kinde.ledger.report();
+    const listed = async () => (await there.query<Page>("dashboard/reconciliation:differences", {})).accounts;
+    expect(await listed()).toMatchObject([{ meters: [{ standing: "needs_review", differenceUnits: -500 }] }]);
+    const [review] = await kinde.ledger.reviews();
+    await there.mutation("reviews:decide", { reviewId: review!._id, decision: "accept" });
+    expect(await meterThere()).toMatchObject({ standing: "accepted" });
+    expect(await kinde.ledger.reconcile()).toMatchObject({
+      counts: { accepted_closed_cycle_drift: 1 },
+      meters: [{ isAccepted: true }],
+    });
+    expect(await listed()).toEqual([]);
+  });
 
   test("goes from pending to reported to proven, and shows when it was read", async () => {
     await kinde.signIn();

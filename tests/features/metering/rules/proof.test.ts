@@ -57,8 +57,8 @@ test("a mismatch states both totals and what happens next", () => {
   const error = reading({ status: "error", foundUnits: 307, meterUnits: null });
   const differed = "did not match on 2026-11-19T03:00: provider 307, ledger 300";
   expect(text({ reading: error, standing: "error" })).toBe(`The meter ${differed}. A repair is in progress.`);
-  expect(text({ reading: error, standing: "confirmed" })).toBe(
-    `The meter ${differed}. The ledger total has since been resent.`,
+  expect(text({ reading: error, standing: "needs_review" })).toBe(
+    `The meter ${differed}. An operator will review the difference.`,
   );
   const repaired = reading({ status: "repaired_and_confirmed", foundUnits: 307 });
   expect(text({ reading: repaired, standing: "repaired" })).toBe(

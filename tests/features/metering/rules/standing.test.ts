@@ -21,7 +21,9 @@ const facts: MeterSyncFacts = {
   sent: { totalUnits: 10, atMs: 900 },
   sendError: null,
   reading: proven,
-  isAccepted: false,
+  lostWriteAtMs: null,
+  review: null,
+  isUnsentAccepted: false,
 };
 const later = { totalUnits: 10, atMs: 2_000 };
 
@@ -49,10 +51,28 @@ describe("a meter's standing", () => {
     [
       "could not be read, confirmed since",
       { reading: { ...proven, meterUnits: null, status: "unreadable" }, sent: later },
-      "confirmed",
+      "unreadable",
     ],
     ["not repaired", { reading: { ...proven, meterUnits: 17, status: "error" } }, "error"],
-    ["not repaired, confirmed since", { reading: { ...proven, status: "error" }, sent: later }, "proven"],
+    ["not repaired, confirmed since", { reading: { ...proven, status: "error" }, sent: later }, "error"],
+    ["closed with unreported usage", { ledgerUnits: 510, review: "open" }, "needs_review"],
+    [
+      "closed with unreported usage, accepted",
+      { ledgerUnits: 510, review: "decided", isUnsentAccepted: true },
+      "accepted",
+    ],
+    ["closed with unreported usage, written off", { reading: null, review: "decided" }, "confirmed"],
+    ["reopened after a decision, and used", { ledgerUnits: 12, review: "decided" }, "on_its_way"],
+    [
+      "accepted while open, and a later report failed",
+      {
+        reading: { ...proven, meterUnits: 9, status: "needs_review" },
+        review: "decided",
+        ledgerUnits: 12,
+        sendError: "503",
+      },
+      "failing",
+    ],
     [
       "closed and different",
       { reading: { ...proven, meterUnits: 9, status: "needs_review" } },
@@ -60,12 +80,12 @@ describe("a meter's standing", () => {
     ],
     [
       "closed, different and accepted",
-      { reading: { ...proven, meterUnits: 9, status: "needs_review" }, isAccepted: true },
+      { reading: { ...proven, meterUnits: 9, status: "needs_review" }, review: "decided" },
       "accepted",
     ],
     [
       "closed with a difference that a decision took out of the ledger",
-      { reading: { ...proven, ledgerUnits: 12, status: "needs_review" }, isAccepted: true },
+      { reading: { ...proven, ledgerUnits: 12, status: "needs_review" }, review: "decided" },
       "proven",
     ],
     ["no agreement", { isMetered: false }, "unmetered"],
@@ -107,13 +127,34 @@ test.each<[what: string, change: Partial<MeterSyncFacts>, differenceUnits: numbe
   ["could not be repaired", { reading: { ...proven, meterUnits: 17, status: "error" } }, 7],
   [
     "closed, and had its late usage written off",
-    { reading: { ...proven, ledgerUnits: 600, status: "needs_review" }, isAccepted: true },
+    { reading: { ...proven, ledgerUnits: 600, status: "needs_review" }, review: "decided" },
     0,
   ],
   ["cannot be told of a refund", { ledgerUnits: 0, sendError: "503" }, 10],
   [
-    "cannot be told of new usage",
+    "was written since its check, and then fails",
     { ledgerUnits: 30, sent: { ...later, totalUnits: 25 }, sendError: "503" },
+    null,
+  ],
+  [
+    "could not be repaired, and gets 1,000 more clicks",
+    { ledgerUnits: 1_010, reading: { ...proven, meterUnits: 5, status: "error" } },
+    -1_005,
+  ],
+  [
+    "could not be repaired, and was written since",
+    { sent: later, reading: { ...proven, meterUnits: 17, status: "error" } },
+    null,
+  ],
+  ["lost the response to a write", { ledgerUnits: 15, sendError: "lost", lostWriteAtMs: 2_000 }, null],
+  [
+    "was read while a lost write could still arrive",
+    { ledgerUnits: 15, sendError: "lost", lostWriteAtMs: 950 },
+    null,
+  ],
+  [
+    "was read long after a lost write",
+    { ledgerUnits: 15, sendError: "lost", lostWriteAtMs: 950, reading: { ...proven, atMs: 60_000 } },
     -5,
   ],
   ["was never written", { reading: null, sent: null, sendError: "503" }, -10],
