@@ -1,12 +1,11 @@
 import { v } from "convex/values";
 
-import { agreementAt } from "../../lib/rules/ledger/meter";
 import { factOf, summaryOf, titleOf } from "../../lib/rules/reviews/stored";
 import type { Doc } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 import { operatorQuery } from "../lib/functions";
 import { readUnits } from "../model/catalog/features";
-import { meteredAccount } from "../model/ledger/meters";
+import { carryOverObstaclesOf, carryOverObstaclesValidator } from "../model/operations/decisions";
 import { reviewedDifferenceOf, differenceValidator } from "../model/metering/reviewAmounts";
 import { createActorLookup, createAccountNameLookup, ownerValidator } from "../model/records/displayNames";
 import schema from "../schema";
@@ -38,8 +37,7 @@ export const list = operatorQuery({
          * read.
          */
         read: v.union(v.object({ totalUnits: v.number(), atMs: v.number() }), v.null()),
-        /** Whether the account has a billing agreement in force, under which carried-over late usage would be billed. */
-        isAgreementInForce: v.boolean(),
+        carryOverObstacles: carryOverObstaclesValidator,
         difference: v.union(differenceValidator, v.null()),
         /** The Stripe Dashboard URL at the end of `detail`, if there is one. */
         url: v.union(v.string(), v.null()),
@@ -67,7 +65,7 @@ export const list = operatorQuery({
         account: await ownerOf(row.accountId),
         decidedByAccount: await actorOf(row.decidedBy),
         read: await readSince(ctx, row),
-        isAgreementInForce: await hasAgreement(ctx, row),
+        carryOverObstacles: await carryOverObstaclesOf(ctx, row, Date.now()),
         difference: await reviewedDifferenceOf(ctx, row, Date.now()),
         url: factOf(row, "url"),
         correction: await correctionOf(ctx, row, Date.now()),
@@ -86,13 +84,6 @@ async function featureOf(
   if (typeof named === "string") return named;
   const meterId = ctx.db.normalizeId("meters", subject);
   return meterId === null ? undefined : (await ctx.db.get(meterId))?.feature;
-}
-
-async function hasAgreement(ctx: Pick<QueryCtx, "db">, { accountId }: Doc<"reviews">): Promise<boolean> {
-  const account = accountId === null ? null : await ctx.db.get(accountId);
-  return (
-    account !== null && agreementAt((await meteredAccount(ctx, account)).agreements, Date.now()) !== null
-  );
 }
 
 async function readSince(

@@ -34,7 +34,13 @@ test.each(
         current: isAgreementInForce ? { ledgerUnits: 100, price: null } : null,
       },
     );
-    const text = describeLateUsageDecision(decision, ledgerUnits, billedUnits, isAgreementInForce, "tokens");
+    const text = describeLateUsageDecision(
+      decision,
+      ledgerUnits,
+      billedUnits,
+      isAgreementInForce ? undefined : "No agreement",
+      "tokens",
+    );
     expect(text.startsWith("Unavailable")).toBe(outcome.kind === "refused");
   },
 );

@@ -161,7 +161,7 @@ export function ResolveReviewDialog(props: {
                         one,
                         late.ledgerUnits,
                         billedUnits,
-                        review.isAgreementInForce,
+                        review.carryOverObstacles.find((each) => each.billedUnits === billedUnits)?.reason,
                         unit,
                         late.acceptedUnits,
                       ),

@@ -2,7 +2,7 @@ import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 import type { ReviewDecision as AnyDecision, ReviewKind } from "../../../lib/rules/reviews/kind.ts";
 import { type ReviewKindName, REVIEW_KINDS } from "../../../lib/rules/reviews/kinds.ts";
-import { formatNamedAmount, type Unit } from "../../../lib/shared/unit-text.ts";
+import { formatNamedAmount, type Unit, withUnitsNote } from "../../../lib/shared/unit-text.ts";
 
 export type ReviewView = FunctionReturnType<typeof api.dashboard.reviews.list>["reviews"][number];
 /** A decision about usage in the ledger. */
@@ -62,7 +62,7 @@ export function describeLateUsageDecision(
   decision: ReviewDecision,
   ledgerUnits: number,
   billedUnits: number,
-  isAgreementInForce: boolean,
+  carryOverObstacle: string | undefined,
   unit: Unit,
   acceptedUnits: number = 0,
 ): string {
@@ -74,7 +74,8 @@ export function describeLateUsageDecision(
     return "Unavailable unless the units differ in price: the closed meter's total matches the ledger.";
   switch (decision) {
     case "carry_over":
-      if (!isAgreementInForce) return "Unavailable: the customer has no active agreement to bill.";
+      if (carryOverObstacle !== undefined)
+        return `Unavailable. ${withUnitsNote(`${carryOverObstacle}.`, unit)}`;
       return back
         ? `Credits ${moved} of over-billed usage on the next invoice. Adds two ledger entries linked to this review.`
         : `Moves ${moved} to the current cycle and the next invoice. Adds two ledger entries linked to this review.`;

@@ -2,6 +2,7 @@ import { literals } from "convex-helpers/validators";
 import { type ObjectType, v } from "convex/values";
 import {
   carryOverEntryKey,
+  decideCarryOver,
   closingEntryKey,
   decideLateUsage,
   type LateUsageDecision,
@@ -11,15 +12,18 @@ import {
 import type { LineKey } from "../../../lib/rules/ledger/lines";
 import type { ReportState } from "../../../lib/rules/metering/report-state";
 import { REVIEW_DECISIONS } from "../../../lib/rules/reviews/kind";
+import { cycleByName } from "../../../lib/rules/billing/cycle";
+import type { Meter } from "../../../lib/rules/ledger/meter";
 import { isInTrial } from "../../../lib/rules/metering/provider-period";
 import { must } from "../../../lib/shared/assert";
-import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
 import { uncountReviewedOverage } from "../gate/overagePhases";
 import { recordCorrectionEntry } from "../ledger/ledger";
 import { meterFinderOf, getOrCreateMeter } from "../ledger/meters";
 import {
+  findMeter,
   meterClosesAtMs,
   ledgerUnitsOf,
   meterAndAccount,
@@ -104,7 +108,8 @@ async function decideLate(
     refuse("invalid", `billedUnits must be ${late.sentUnits} or ${late.maybeSentUnits}`);
   const { decision, billedUnits = late.sentUnits, ledgerUnits = late.ledgerUnits } = args;
   const reader = new AccountReader(ctx, account, nowMs);
-  const current = isOpen && decision === "carry_over" ? await openCurrentLine(reader, meter) : null;
+  const current = isOpen && decision === "carry_over" ? await findCurrentLine(reader, meter) : null;
+  if (typeof current === "string") refuse("invalid", current);
   const unreported = await unacceptedLineDifferences(reader, meter, billedUnits);
   const hasAgreement = meter.agreementId !== null;
   // A meter without a billing agreement is never reported, so its review need not wait for the cycle to end.
@@ -134,7 +139,7 @@ async function decideLate(
     const entry = { key: carryOverEntryKey(review._id), units: outcome.lateUnits, atMs: nowMs, origin };
     await recordCorrectionEntry(
       ctx,
-      current.meterId,
+      (await getOrCreateMeter(ctx, account, current.meter))._id,
       { entry, line: current.line, isCorrection: true },
       nowMs,
     );
@@ -145,31 +150,48 @@ async function decideLate(
   return outcome;
 }
 
+/** Returns why a late-usage review cannot be carried over if `billedUnits` were billed, or null if it can. */
+export async function carryOverObstacleOf(
+  ctx: Pick<QueryCtx, "db">,
+  review: Doc<"reviews">,
+  billedUnits: number,
+  nowMs: number,
+): Promise<string | null> {
+  const meterId = must(ctx.db.normalizeId("meters", review.subject), `${review.subject} is not a meter id`);
+  const { meter, account } = await meterAndAccount(ctx, meterId);
+  const reader = new AccountReader(ctx, account, nowMs);
+  const current = await findCurrentLine(reader, meter);
+  if (typeof current === "string") return current;
+  const unreported = await unacceptedLineDifferences(reader, meter, billedUnits);
+  const outcome = decideCarryOver({ unreported, hasAgreement: meter.agreementId !== null, current });
+  return outcome.kind === "refused" ? outcome.message : null;
+}
+
 interface CurrentLine extends NonNullable<LateUsageState["current"]> {
-  readonly meterId: Id<"meters">;
+  readonly meter: Meter;
   readonly line: LineKey;
 }
 
 /**
- * Opens the meter and meter line (plan and price revision) that new usage of the closed meter's feature goes to.
- * Returns null if there is no billing agreement.
+ * Finds the meter and meter line (plan and price revision) that new usage of the closed meter's feature goes to.
+ * Returns null if there is no billing agreement, or the reason that the closed meter's usage cannot go there.
  */
-async function openCurrentLine(
-  reader: AccountReader<MutationCtx>,
+async function findCurrentLine(
+  reader: AccountReader,
   closed: Doc<"meters">,
-): Promise<CurrentLine | null> {
+): Promise<CurrentLine | string | null> {
   const { ctx, account, nowMs } = reader;
   const agreement = (await reader.agreements()).find(({ agreementId }) => agreementId === closed.agreementId);
   if (isInTrial(agreement?.trial, closed.cycleEndMs))
-    refuse("invalid", "This usage is from a free trial, so it cannot be carried over. Write it off");
+    return "This usage is from a free trial, so it cannot be carried over. Write it off";
   const terms = await termsAt(reader, closed.feature);
   const { meter: wanted } = (await meterFinderOf(reader, account, closed.feature))(terms, nowMs);
   if (wanted.agreementId === null) return null;
-  const meter = await getOrCreateMeter(ctx, account, wanted);
-  if ((await isMeterAtProvider(ctx, closed, account)) && !(await isMeterAtProvider(ctx, meter, account))) {
-    const cause = "This usage is no longer sent to its provider, so it cannot be carried over";
-    refuse("invalid", `${cause}. Write it off or accept the review`);
-  }
+  const stored = await findMeter(ctx, account._id, wanted);
+  const cycle = must(cycleByName(account, wanted.cycle), `${wanted.cycle} is not a cycle of ${account._id}`);
+  const meter = stored ?? { ...wanted, cycleStartMs: cycle.startMs, cycleEndMs: cycle.endMs };
+  if ((await isMeterAtProvider(ctx, closed, account)) && !(await isMeterAtProvider(ctx, meter, account)))
+    return "This usage is no longer sent to its provider, so it cannot be carried over. Write it off or accept the review";
   const { planKey, priceRevision, baseRevision, isWaived, subscriberRevision } = terms;
   const line = {
     planKey,
@@ -180,7 +202,12 @@ async function openCurrentLine(
     isPriceFixed: planKey !== null,
   };
   const { price } = await priceOfLine(reader, meter, line);
-  return { meterId: meter._id, line, price, ledgerUnits: await ledgerUnitsOf(ctx, meter._id) };
+  return {
+    meter: wanted,
+    line,
+    price,
+    ledgerUnits: stored === null ? 0 : await ledgerUnitsOf(ctx, stored._id),
+  };
 }
 
 /** Returns a report state in which the total that the operator confirmed counts as reported, and no attempt is pending. */

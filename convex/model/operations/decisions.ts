@@ -14,7 +14,7 @@ import {
   correctionOf,
   correctionValidator,
 } from "../invoices/corrections";
-import { applyDecision, type decisionArgs } from "../metering/reviewDecisions";
+import { applyDecision, carryOverObstacleOf, type decisionArgs } from "../metering/reviewDecisions";
 import { recentItems } from "../providers/stripe/invoiceItems";
 import { applyInvoiceDecision } from "../providers/stripe/invoiceQueue";
 import { saveDecision } from "../reviews/findings";
@@ -83,12 +83,7 @@ export function decideReview(
   return withReview(ctx, args, nowMs, async (review) => {
     if (review.decision === "correct")
       return refused("decided_otherwise", "The review was already resolved with correct");
-    const isOpen = review.status === "open";
-    if (
-      isOpen &&
-      decision === "carry_over" &&
-      (await invoiceCheckOfReview(ctx, review))?.open?.obstacle === "pending_item"
-    )
+    if (review.status === "open" && decision === "carry_over" && (await hasPendingItem(ctx, review)))
       return refused("not_correctable", CORRECTION_OBSTACLE_TEXTS.pending_item);
     const decided = await applyDecision(ctx, review, args, nowMs);
     if (decided.kind !== "decided") return decided.kind === "refused" ? decided : 0;
@@ -99,6 +94,29 @@ export function decideReview(
       await removeReviewedOverrides(ctx, { ...review, accountId: review.accountId }, actor, nowMs);
     return entries;
   });
+}
+
+async function hasPendingItem(ctx: Pick<QueryCtx, "db">, review: Review): Promise<boolean> {
+  return (await invoiceCheckOfReview(ctx, review))?.open?.obstacle === "pending_item";
+}
+
+export const carryOverObstaclesValidator = v.array(v.object({ billedUnits: v.number(), reason: v.string() }));
+
+/** Lists the totals that the provider may have billed for which `carry_over` would be refused, with the reasons. */
+export async function carryOverObstaclesOf(
+  ctx: Pick<QueryCtx, "db">,
+  review: Review,
+  nowMs: number,
+): Promise<Infer<typeof carryOverObstaclesValidator>> {
+  const { status, late } = review;
+  if (status !== "open" || late === null) return [];
+  const pending = (await hasPendingItem(ctx, review)) ? CORRECTION_OBSTACLE_TEXTS.pending_item : null;
+  const obstacles = [];
+  for (const billedUnits of [late.sentUnits, late.maybeSentUnits].filter((units) => units !== null)) {
+    const reason = pending ?? (await carryOverObstacleOf(ctx, review, billedUnits, nowMs));
+    if (reason !== null) obstacles.push({ billedUnits, reason });
+  }
+  return obstacles;
 }
 
 export const reviewCorrectionArgs = {

@@ -80,10 +80,11 @@ export function decideLateUsage(
     return refused("billed_unknown", `The closed meter's billed total must be ${possible.join(" or ")}`);
   const lines = netLinesByPrice(state.unreported);
   if (request.decision === "accept") return { kind: "decided", lateUnits: sumOf(lines), removed: [] };
-  if (lines.length === 0)
-    return refused("not_late", "The closed meter has no missing usage. Accept the review instead");
-  return request.decision === "write_off" ? writeOff(lines) : carryOver(lines, state);
+  if (request.decision === "carry_over") return decideCarryOver(state);
+  return lines.length === 0 ? NOT_LATE : writeOff(lines);
 }
+
+const NOT_LATE = refused("not_late", "The closed meter has no missing usage. Accept the review instead");
 
 /** Writes off the unreported units. Overbilled units are owed to the customer, so they remain for a separate review. */
 function writeOff(lines: readonly UnreportedLine[]): LateUsageOutcome {
@@ -95,10 +96,13 @@ function writeOff(lines: readonly UnreportedLine[]): LateUsageOutcome {
   );
 }
 
-function carryOver(
-  removed: readonly UnreportedLine[],
-  { current, hasAgreement }: LateUsageState,
-): LateUsageOutcome {
+export function decideCarryOver({
+  unreported,
+  current,
+  hasAgreement,
+}: Pick<LateUsageState, "unreported" | "current" | "hasAgreement">): LateUsageOutcome {
+  const removed = netLinesByPrice(unreported);
+  if (removed.length === 0) return NOT_LATE;
   const lateUnits = sumOf(removed);
   if (current === null) {
     const message = "There is no active agreement to bill the usage under. Write it off or accept the review";

@@ -187,7 +187,7 @@ describe("late usage", () => {
     await backend.advanceMs(1_000);
     const shown = { status: "open", cursor: null };
     expect(await ledger.operator.query("dashboard/reviews:list", shown)).toMatchObject({
-      reviews: [{ id, isAgreementInForce: false }],
+      reviews: [{ id, carryOverObstacles: [{ reason: expect.stringContaining("no active agreement") }] }],
     });
     expect(await decide(id, { decision: "carry_over" })).toMatchObject({ code: "no_agreement" });
     expect(await ledger.meters()).toHaveLength(1);
