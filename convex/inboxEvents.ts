@@ -12,6 +12,7 @@ import {
   checkListLimit,
   viewPage,
 } from "./model/inbox/eventViews";
+import { dismissEvent } from "./model/inbox/storedEvents";
 
 export const experimental_reuseContext = true;
 
@@ -88,5 +89,17 @@ export const replayAny = operatorMutation({
   handler: async (ctx, { id }) => {
     const row = await findEvent(ctx, id);
     return row === null ? { kind: "not_found" as const } : await queueReplay(ctx, row, "operator", ctx.actor);
+  },
+});
+
+/** Ends a failed or quarantined event without applying it. Returns false if there is no such event. */
+export const dismiss = operatorMutation({
+  args: { id: v.string() },
+  returns: v.boolean(),
+  handler: async (ctx, { id }) => {
+    const row = await findEvent(ctx, id);
+    if (row?.status !== "dead" && row?.status !== "quarantined") return false;
+    await dismissEvent(ctx, row, ctx.actor, Date.now());
+    return true;
   },
 });

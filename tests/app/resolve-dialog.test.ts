@@ -18,10 +18,11 @@ vi.mock("../../app/components/forms/dialog.tsx", () => ({
   DialogActions: () => null,
 }));
 
-const NO_EFFECT = resolutionEffectOf("dead_event");
+const NO_EFFECT = resolutionEffectOf("broken_job");
 
 test.each([
-  ["dead_event", false],
+  ["broken_job", false],
+  ["dead_event", true],
   ["earlier_total_lowered", true],
   ["archive_mismatch", true],
   ["scheduled_function_failed", true],

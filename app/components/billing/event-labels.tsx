@@ -14,17 +14,17 @@ export const EVENT_STATUSES: Readonly<
   received: { name: "Pending", tone: "accent", about: "Stored and queued for processing." },
   processing: { name: "Processing", tone: "accent", about: "A worker is applying the event." },
   applied: { name: "Applied", tone: "good", about: "All changes were committed." },
-  ignored: { name: "Ignored", tone: "neutral", about: "No changes were required." },
+  ignored: { name: "Ignored", tone: "neutral", about: "The event changed nothing." },
   failed: { name: "Retrying", tone: "warn", about: "The last attempt failed. A retry is scheduled." },
   dead: {
     name: "Failed",
     tone: "bad",
-    about: "Processing failed permanently. Replay the event to retry.",
+    about: "Processing failed permanently. An operator can replay or dismiss the event.",
   },
   quarantined: {
     name: "Quarantined",
     tone: "warn",
-    about: "Received too far from its timestamp. Only an operator can replay it.",
+    about: "Received too far from its timestamp. Only an operator can replay or dismiss it.",
   },
 };
 

@@ -33,6 +33,7 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
   // The query stays subscribed while the dialog is closed, so that its content does not change while it fades out.
   const found = useQuery(api.inboxEvents.get, { id });
   const replay = useMutation(api.inboxEvents.replayAny);
+  const dismiss = useMutation(api.inboxEvents.dismiss);
   const [isConfirmOpen, setIsConfirmOpen] = useState(false);
 
   const [replayed, setReplayed] = useState<{ id: string; effect: ReplayEffect }>();
@@ -42,6 +43,11 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
     const result = await replay({ id });
     if (result.kind === "queued") setReplayed({ id, effect: result.effect });
     else toast.failed("Replay failed", NOT_REPLAYED[result.kind]);
+  }
+
+  async function onDismiss(): Promise<void> {
+    if (await dismiss({ id })) toast.done("Event dismissed", "You can still replay it.");
+    else toast.failed("Event not dismissed", "It is no longer failed or quarantined.");
   }
 
   // Use a neutral title while loading, because `eventTypeLabel(null)` would say "Invalid event".
@@ -56,10 +62,15 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
         ) : (
           <div className="flex min-w-0 flex-col gap-5 text-sm">
             <div className="flex flex-wrap items-center justify-between gap-3">
-              <p className="flex min-w-0 flex-1 flex-col items-start gap-1.5">
+              <p className="flex grow basis-48 flex-col items-start gap-1.5">
                 <EventState status={found.event.status} />
                 <span className="text-muted">{EVENT_STATUSES[found.event.status].about}</span>
               </p>
+              {(found.event.status === "dead" || found.event.status === "quarantined") && (
+                <ActionButton run={onDismiss} failure="Event not dismissed">
+                  Dismiss
+                </ActionButton>
+              )}
               <ActionButton run={() => setIsConfirmOpen(true)}>
                 <RotateCcw aria-hidden className="size-4" />
                 Replay

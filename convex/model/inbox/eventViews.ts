@@ -100,7 +100,8 @@ export async function queueReplay(
 ): Promise<ReplayResult> {
   const nowMs = Date.now();
   // A replay reads from Stripe, which limits the rate of reads, so customers cannot request one.
-  if (row.provider === "stripe" && by === "customer") return { kind: "forbidden", event: viewEvent(row) };
+  const isForOperators = row.provider === "stripe" || row.wasQuarantined;
+  if (isForOperators && by === "customer") return { kind: "forbidden", event: viewEvent(row) };
   const replayed = replayEvent(progressOf(row), by, nowMs);
   if (replayed.kind !== "queued") return { kind: replayed.kind, event: viewEvent(row) };
   await ctx.db.patch(row._id, replayed.progress);

@@ -1,7 +1,8 @@
-import type { EventProgress } from "../../../lib/rules/inbox/worker";
+import { type EventProgress, withOutcome } from "../../../lib/rules/inbox/worker";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { setReviewFinding } from "../reviews/findings";
+import { writeAuditLog } from "../records/auditLog";
+import { setReviewFinding, withdrawReview } from "../reviews/findings";
 
 /**
  * Reads and writes stored events and their bodies. A body is split into parts. An event that becomes a dead letter gets
@@ -66,4 +67,26 @@ export async function reviewDeadLetter(
 ): Promise<void> {
   const about = { subject: row.eventKey, accountId: row.accountId };
   await setReviewFinding(ctx, "dead_event", about, { type: row.type, reason }, nowMs);
+}
+
+/** Ends a failed or quarantined event without applying it. An operator can still replay it. */
+export async function dismissEvent(
+  ctx: MutationCtx,
+  row: Doc<"inboxEvents">,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  const { eventKey, accountId, status } = row;
+  const reason = `dismissed by an operator (${row.error ?? row.result})`;
+  const progress = withOutcome(progressOf(row), { kind: "ignored", reason }, nowMs);
+  await ctx.db.patch(row._id, { ...progress, ...(status === "quarantined" && { wasQuarantined: true }) });
+  await withdrawReview(
+    ctx,
+    "dead_event",
+    eventKey,
+    { actor: "Holdfast", note: "an operator dismissed the event" },
+    nowMs,
+  );
+  const details = { eventKey, before: status };
+  await writeAuditLog(ctx, { actor, action: "event_dismissed", accountId, details, nowMs });
 }

@@ -14,6 +14,7 @@ import {
   correctionOf,
   correctionValidator,
 } from "../invoices/corrections";
+import { dismissEvent, findEventByKey } from "../inbox/storedEvents";
 import { applyDecision, carryOverObstacleOf, type decisionArgs } from "../metering/reviewDecisions";
 import { recentItems } from "../providers/stripe/invoiceItems";
 import { applyInvoiceDecision } from "../providers/stripe/invoiceQueue";
@@ -90,6 +91,8 @@ export function decideReview(
     const entries = decided.removed.length + Number(decision === "carry_over");
     await saveDecision(ctx, review, { decision, note, actor }, { units: decided.lateUnits, entries }, nowMs);
     await applyInvoiceDecision(ctx, review, nowMs);
+    const event = review.kind === "dead_event" ? await findEventByKey(ctx, review.subject) : null;
+    if (event?.status === "dead") await dismissEvent(ctx, event, actor, nowMs);
     if (decision === "remove_overrides" && review.accountId !== null)
       await removeReviewedOverrides(ctx, { ...review, accountId: review.accountId }, actor, nowMs);
     return entries;

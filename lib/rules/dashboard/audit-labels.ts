@@ -13,6 +13,7 @@ export const AUDIT_ACTION_LABELS: Readonly<Record<AuditAction, string>> = {
   cycle_anchor_set: "Cycle start set",
   day_archived: "Day archived",
   drift_checked: "Manual drift check",
+  event_dismissed: "Event dismissed",
   event_replayed: "Event replayed",
   leases_swept: "Expired holds released",
   limit_removed: "Limit removed",

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { type Backend, createBackend, START_MS, type StoredRow } from "../../../helpers/backend.ts";
 import {
   creditsByPeriod,
@@ -155,6 +156,33 @@ describe("deliveries", () => {
     expect(parts.length).toBeGreaterThan(2);
     expect(JSON.parse(parts.map(({ text }) => text).join("")).data.note).toBe(note);
     expect(await events()).toMatchObject([{ status: "applied" }]);
+  });
+});
+
+describe("dismissing an event", () => {
+  const [malformed, old] = ["{", paid("event_1", -400 * DAY_MS)];
+  test.each([
+    ["a failed event's review is resolved", malformed, "review", ["review_decided", "event_dismissed"]],
+    ["a failed event is dismissed", malformed, "event", ["review_withdrawn", "event_dismissed"]],
+    ["a quarantined event is dismissed", old, "event", ["event_dismissed"]],
+  ])("the overview stops listing it when %s", async (_, body, how, actions) => {
+    const caller = operatorCaller(backend);
+    await deliverToInbox(backend, body);
+    const [[event], [review]] = [await events(), await backend.readAll("reviews")];
+    await (how === "review"
+      ? caller.mutation("reviews:decide", { reviewId: review!._id, decision: "accept", note: "Seen" })
+      : caller.mutation("inboxEvents:dismiss", { id: event!._id }));
+    expect(await caller.query("dashboard/overview:waiting", {})).toMatchObject({
+      openReviews: 0,
+      deadEvents: 0,
+      quarantinedEvents: 0,
+    });
+    const log = await backend.readAll<StoredRow & { action: string }>("audit");
+    expect(log.map(({ action }) => action)).toEqual(actions);
+    expect(await caller.mutation("inboxEvents:dismiss", { id: event!._id })).toBe(false);
+    expect(await caller.mutation("inboxEvents:replayAny", { id: event!._id })).toMatchObject({
+      kind: "queued",
+    });
   });
 });
 
