@@ -2,7 +2,7 @@
 
 import { useMutation } from "convex/react";
 import { HeartPulse, Plus, Skull, X } from "lucide-react";
-import { lazy, Suspense, useEffect, useRef, useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { type JobView, totalUsedUnits } from "../../../lib/rules/gate/job-view.ts";
 import type { RefusalText } from "../../../lib/rules/gate/refusal-text.ts";
@@ -10,6 +10,7 @@ import { Amount } from "../../components/billing/amount.tsx";
 import { type FormatFigure, useFigure } from "../../components/billing/use-features.ts";
 import { ActionButton } from "../../components/forms/action-button.tsx";
 import { Badge } from "../../components/ui/badge.tsx";
+import { lazyDialog } from "../../components/forms/lazy-dialog.tsx";
 import { Button } from "../../components/ui/button.tsx";
 import { Countdown } from "../../components/ui/time.tsx";
 import { toast } from "../../components/ui/toast.tsx";
@@ -22,9 +23,9 @@ import { JobStatus } from "../../components/jobs/job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
 
 /** The dialog is loaded once a job is running, which keeps the dialog library out of the screen's initial bundle. */
-const ConfirmDialog = lazy(async () => ({
-  default: (await import("../../components/forms/dialog.tsx")).ConfirmDialog,
-}));
+const ConfirmDialog = lazyDialog(
+  async () => (await import("../../components/forms/dialog.tsx")).ConfirmDialog,
+);
 
 const LINES_SHOWN = 6;
 
@@ -151,20 +152,18 @@ function JobActions({ job, isKilled, onKilled }: { job: JobView; isKilled: boole
         <X aria-hidden className="size-4" />
         Cancel
       </Button>
-      <Suspense>
-        <ConfirmDialog
-          isOpen={isConfirmOpen}
-          onClose={() => setIsConfirmOpen(false)}
-          title="Cancel this job?"
-          confirm="Cancel job"
-          action={onCancel}
-        >
-          <p>
-            Its usage so far, <Amount units={job.usedUnits} feature={job.feature} />, is billed, and the rest
-            of the hold is released. The job cannot be resumed.
-          </p>
-        </ConfirmDialog>
-      </Suspense>
+      <ConfirmDialog
+        isOpen={isConfirmOpen}
+        onClose={() => setIsConfirmOpen(false)}
+        title="Cancel this job?"
+        confirm="Cancel job"
+        action={onCancel}
+      >
+        <p>
+          Its usage so far, <Amount units={job.usedUnits} feature={job.feature} />, is billed, and the rest of
+          the hold is released. The job cannot be resumed.
+        </p>
+      </ConfirmDialog>
     </div>
   );
 }

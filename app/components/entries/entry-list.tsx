@@ -2,7 +2,7 @@
 
 import type { FunctionArgs } from "convex/server";
 import { ReceiptText } from "lucide-react";
-import { lazy, type ReactNode, Suspense, useState } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
 import { JOB_KIND_DEFAULT } from "../../../lib/rules/gate/types.ts";
@@ -11,6 +11,7 @@ import { Amount } from "../billing/amount.tsx";
 import { KindName } from "../billing/kind-name.tsx";
 import { useFigure } from "../billing/use-features.ts";
 import { Badge } from "../ui/badge.tsx";
+import { lazyDialog } from "../forms/lazy-dialog.tsx";
 import { Button } from "../ui/button.tsx";
 import { ListBody } from "../lists/list-body.tsx";
 import { EmptyState } from "../ui/states.tsx";
@@ -23,9 +24,9 @@ import type { ExplanationQuery } from "./explanation-dialog.tsx";
 import { ArchiveNote } from "../lists/archive-note.tsx";
 
 /** The dialog is loaded when it first opens, which keeps its texts out of the screen's initial bundle. */
-export const ExplanationDialog = lazy(async () => ({
-  default: (await import("./explanation-dialog.tsx")).ExplanationDialog,
-}));
+export const ExplanationDialog = lazyDialog(
+  async () => (await import("./explanation-dialog.tsx")).ExplanationDialog,
+);
 
 export type EntryFilter = Omit<FunctionArgs<typeof api.dashboard.entries.recent>, "cursor">;
 
@@ -122,17 +123,15 @@ export function EntryTable(props: {
       >
         {(entries) => <Table label="Entries" columns={columns} rows={entries} keyOf={({ id }) => id} />}
       </ListBody>
-      <Suspense>
-        {selected !== null && (
-          <ExplanationDialog
-            query={explanationQuery}
-            entry={selected}
-            metersHref={metersHref}
-            isOpen={isDialogOpen}
-            onClose={() => setIsDialogOpen(false)}
-          />
-        )}
-      </Suspense>
+      {selected !== null && (
+        <ExplanationDialog
+          query={explanationQuery}
+          entry={selected}
+          metersHref={metersHref}
+          isOpen={isDialogOpen}
+          onClose={() => setIsDialogOpen(false)}
+        />
+      )}
     </>
   );
 }

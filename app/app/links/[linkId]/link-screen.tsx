@@ -3,11 +3,12 @@
 import { useMutation, useQuery } from "convex/react";
 import { Link2Off, Pencil, Power, Trash2 } from "lucide-react";
 import { useRouter } from "next/navigation";
-import { lazy, Suspense, useState } from "react";
+import { useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { failureMessage } from "../../../components/forms/refusal.ts";
 import { BackLink } from "../../../components/ui/back-link.tsx";
+import { lazyDialog } from "../../../components/forms/lazy-dialog.tsx";
 import { Button, ButtonLink } from "../../../components/ui/button.tsx";
 import { formatCount } from "../../../components/ui/format.ts";
 import { ScreenHeader } from "../../../components/ui/panel.tsx";
@@ -24,10 +25,10 @@ import { ClickLimitNotice, useClickUsage } from "../../../components/links/click
 import { AreLinksPaused } from "../../../components/links/link-badges.tsx";
 
 /** The dialogs are loaded when the first one opens, which keeps them out of the screen's initial bundle. */
-const LinkForm = lazy(async () => ({ default: (await import("../link-form.tsx")).LinkForm }));
-const ConfirmDialog = lazy(async () => ({
-  default: (await import("../../../components/forms/dialog.tsx")).ConfirmDialog,
-}));
+const LinkForm = lazyDialog(async () => (await import("../link-form.tsx")).LinkForm);
+const ConfirmDialog = lazyDialog(
+  async () => (await import("../../../components/forms/dialog.tsx")).ConfirmDialog,
+);
 
 /** One link, with its click chart, its latest clicks and how they were classified, its QR code and its actions. */
 export function LinkScreen({ linkId, hasCountries }: { linkId: string; hasCountries: boolean }) {
@@ -129,7 +130,7 @@ function LinkActions({ link }: { link: LinkView }) {
         Delete
       </Button>
       {hasDialogs && (
-        <Suspense>
+        <>
           <LinkForm isOpen={open === "edit"} onClose={close} link={link} />
           <ConfirmDialog
             isOpen={open === "disable"}
@@ -150,7 +151,7 @@ function LinkActions({ link }: { link: LinkView }) {
             <p>This cannot be undone, and the code cannot be reused.</p>
             <p>The ledger keeps its {formatCount(link.billedUnits, "billed click")}.</p>
           </ConfirmDialog>
-        </Suspense>
+        </>
       )}
     </div>
   );

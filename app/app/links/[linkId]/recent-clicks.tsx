@@ -1,7 +1,7 @@
 "use client";
 
 import { MousePointerClick } from "lucide-react";
-import { type ReactNode, Suspense, useState } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { EntryView } from "../../../../convex/model/statements/entryViews.ts";
 import { ArchiveNote } from "../../../components/lists/archive-note.tsx";
@@ -67,16 +67,14 @@ export function RecentClicks({
         )}
       </ListBody>
       <ArchiveNote what="Clicks" beforeMs={list.page?.archivedBeforeMs} />
-      <Suspense>
-        {dialog !== null && (
-          <ExplanationDialog
-            {...dialog}
-            query={api.entries.why}
-            metersHref="/app#meters"
-            onClose={() => setDialog({ ...dialog, isOpen: false })}
-          />
-        )}
-      </Suspense>
+      {dialog !== null && (
+        <ExplanationDialog
+          {...dialog}
+          query={api.entries.why}
+          metersHref="/app#meters"
+          onClose={() => setDialog({ ...dialog, isOpen: false })}
+        />
+      )}
     </Panel>
   );
 }
