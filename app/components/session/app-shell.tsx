@@ -6,6 +6,7 @@ import { ConnectionState } from "./connection-state.tsx";
 import type { MenuSection } from "./menus.ts";
 import { SectionLink, SectionTabs } from "./nav-links.tsx";
 import { SignOut } from "./sign-out.tsx";
+import { SignedInUser } from "./signed-in-user.tsx";
 import { ThemeSwitch } from "../ui/theme-switch.tsx";
 import { Toasts } from "../ui/toast.tsx";
 
@@ -54,16 +55,7 @@ export function AppShell(props: {
           <div className="hidden flex-col gap-3 border-t border-line p-4 lg:flex">
             <Areas {...props} />
             {/* The name has its own line, because only ten letters would fit beside the buttons. */}
-            <p className="text-sm">
-              <span className="line-clamp-2 font-medium break-words" title={props.name}>
-                {props.name}
-              </span>
-              {props.email !== null && props.email !== props.name && (
-                <span className="block truncate text-xs text-muted" title={props.email}>
-                  {props.email}
-                </span>
-              )}
-            </p>
+            <SignedInUser name={props.name} email={props.email} />
             <div className="-ml-2.5 flex items-center gap-1">
               <DocsLink />
               <ThemeSwitch />

@@ -19,7 +19,8 @@ export const toast = {
   /** For a message that a user in another window must not miss. It stays until the user or `close` dismisses it. */
   persistent: (title: string, description: string, id?: string) =>
     void manager.add({ ...(id === undefined ? {} : { id }), title, description, timeout: 0 }),
-  close: (id: string) => manager.close(id),
+  /** Closes one toast, or all of them. */
+  close: (id?: string) => manager.close(id),
 };
 
 /** Publishes the toasts' height, so that the page's end, a sticky bar and a dialog on a phone stay above them. */
