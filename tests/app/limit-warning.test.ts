@@ -74,8 +74,17 @@ describe("the limit notice", () => {
     expect(noticeFor({ used: 90_000, held: 10_000 })?.next).toContain("up to 10,000");
     expect(noticeFor({ used: 10_000, held: 150_000 })?.next).toContain("Up to 90,000");
     expect(noticeFor({ used: 71_100, held: 28_900, spent: 14_000 })?.next).toContain("Up to 14,900");
-    expect(noticeFor({ used: 10_000, held: 150_000, spent: 95_000 })?.next).toContain("Up to 0 ");
   });
+
+  test.each([90_000, 95_000])(
+    "does not advise waiting for a job that has spent %i of the last 90,000",
+    (spent) => {
+      expect(noticeFor({ used: 10_000, held: 150_000, spent })).toMatchObject({
+        next: expect.stringContaining("RESET"),
+        offersPlans: true,
+      });
+    },
+  );
 
   test('counts the jobs with a hold in this cycle, and shows "100 or more" for a full list', () => {
     const full = { used: 0, held: 100_000 };

@@ -51,21 +51,26 @@ export function limitWarning(
       offersPlans,
     };
   }
+  const afterReset = `You can start jobs again on ${reset}${offersPlans ? ", or upgrade your plan now" : ""}.`;
   if (usedUnits >= limitUnits) {
     const title = `Limit reached (${limitUnits === 0 ? "100%" : usedPercent(usedUnits, limitUnits)})`;
-    const next = `You can start jobs again on ${reset}${offersPlans ? ", or upgrade your plan now" : ""}.`;
-    return { tone: "bad", title, detail, next, offersPlans };
+    return { tone: "bad", title, detail, next: afterReset, offersPlans };
   }
   const isNearlyUsed = usedUnits >= limitUnits * NEAR_LIMIT_SHARE;
   if (usedUnits + heldUnits >= limitUnits) {
     // After a downgrade, the held units can exceed the unused part of the limit. Releasing the holds then frees only
     // that unused part, less what the jobs have spent.
-    const releasableUnits = formatFigure(
-      Math.max(0, limitUnits - usedUnits - spentUnitsOf(usage)),
-      display,
-      "left",
-    );
+    const leftUnits = limitUnits - usedUnits - spentUnitsOf(usage);
     const heldDetail = `${detail} ${holders(usage)} the rest.`;
+    if (leftUnits <= 0)
+      return {
+        tone: "bad",
+        title: "Running jobs have spent the rest of the limit (100%)",
+        detail,
+        next: afterReset,
+        offersPlans,
+      };
+    const releasableUnits = formatFigure(leftUnits, display, "left");
     return isNearlyUsed
       ? {
           tone: "warn",
