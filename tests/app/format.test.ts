@@ -74,3 +74,11 @@ test.each([
 ])("the plan %s is called %s", (name, title) => {
   expect(planTitle(name)).toBe(title);
 });
+
+test.each([20_000, 3_600_000])("two cycles of %i ms on one day have different names", (lengthMs) => {
+  const nameOf = (index: number): string => {
+    const startMs = Date.UTC(2027, 0, 9, 10) + index * lengthMs;
+    return cycleDates({ startMs, endMs: startMs + lengthMs });
+  };
+  expect(nameOf(0)).not.toBe(nameOf(1));
+});

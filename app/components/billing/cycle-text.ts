@@ -1,13 +1,21 @@
 import type { Cycle } from "../../../lib/rules/billing/cycle.ts";
 import { monthName, monthOf } from "../../../lib/rules/dashboard/months.ts";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 
 /**
  * Formats a cycle's first and last day, such as "Jan 1 – 31, 2027". The dates are in UTC, like the month in the cycle's
- * name.
+ * name. A cycle within one day also has its times, because that day can have several cycles.
  */
 export function cycleDates({ startMs, endMs }: Omit<Cycle, "name">): string {
-  const days = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeZone: "UTC" });
-  return days.formatRange(startMs, Math.max(startMs, endMs - 1));
+  const lastMs = Math.max(startMs, endMs - 1);
+  const isWithinDay = Math.floor(startMs / DAY_MS) === Math.floor(lastMs / DAY_MS);
+  const timeStyle = endMs - startMs < MINUTE_MS ? "medium" : "short";
+  const format = new Intl.DateTimeFormat(undefined, {
+    dateStyle: "medium",
+    timeZone: "UTC",
+    ...(isWithinDay && { timeStyle }),
+  });
+  return format.formatRange(startMs, lastMs);
 }
 
 const ORDINALS: Readonly<Record<string, string>> = { 2: "2nd", 3: "3rd" };
