@@ -11,7 +11,7 @@ import { useCycles } from "../statement/use-cycles.ts";
 export function EntriesScreen() {
   const { earlier } = useCycles();
   const chosen = useEntryFilter(false);
-  const { all, cycle, feature } = chosen.filter;
+  const { all, cycle, feature, text } = chosen.filter;
   const exported = new URLSearchParams({ all: String(all) });
   if (cycle !== undefined) exported.set("cycle", cycle);
   // Allow a partial export of an earlier cycle. If some of the cycle's entries are archived, the list already tells the
@@ -45,6 +45,9 @@ export function EntriesScreen() {
         }
       >
         <EntryFilters chosen={chosen} earlier={earlier} />
+        {text !== undefined && (
+          <p className="text-sm text-muted">Exports ignore the search, and contain the whole cycle.</p>
+        )}
         <EntryList filter={chosen.filter} />
       </Panel>
     </>
