@@ -46,13 +46,21 @@ test.each<[string, ReturnType<typeof shopper>, object, string | undefined]>([
   ["three seats, for a flat fee", subscriber({ seats: 3 }), {}, undefined],
   ["a paid plan that is invoiced elsewhere", shopper(PRO), {}, undefined],
   ["a trial", subscriber({ subscription: { ...active, status: "trialing" } }), {}, undefined],
-  ["a scheduled cancellation", subscriber({ subscription: { ...active, cancelAtMs: 1 } }), {}, undefined],
   ["a scheduled downgrade", subscriber({ nextPlan: { plan: "small" } }), {}, undefined],
   ["an unpaid subscription", shopper(FREE, {}, ["sub_1"]), {}, undefined],
   ["an own limit", shopper(FREE, { limits: { tokens: null } }), {}, undefined],
   ["own included units", subscriber({ included: { tokens: 9 } }), {}, undefined],
 ])("the monthly amount offered: %s", (_name, buyer, plan, amount) => {
   expect(offerPlan(buyer, { ...MAX, ...plan })?.monthlyAmount).toBe(amount);
+});
+
+test.each([
+  ["a cancellation", { subscription: { ...active, cancelAtMs: 1 } }, /canceled/],
+  ["fewer seats", { seats: 3, nextPlan: { plan: "pro", seats: 2 } }, /seats/],
+])("beside %s, another plan is shown but cannot be bought", (_name, customer, reason) => {
+  const plan = { ...MAX, fee: { amount: "80", perSeat: true } };
+  for (const mayLower of [true, false])
+    expect(offerPlan(subscriber(customer), plan, { mayLower })?.unavailable).toMatch(reason);
 });
 
 test("an offer has neither Stripe's ids nor the members that a cap names", () => {
