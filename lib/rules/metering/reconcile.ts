@@ -238,6 +238,8 @@ export function isRepeatedEvidence(previous: Evidence | null, next: Evidence): b
     next.counterUnits === left.ledgerUnits &&
     next.sentUnits === left.sentUnits &&
     next.providerUnits === left.providerUnits &&
+    // A repair that failed can still have changed the meter.
+    (next.readBackUnits ?? next.providerUnits) === (left.readBackUnits ?? left.providerUnits) &&
     next.verdict === left.verdict &&
     next.status === left.status
   );

@@ -18,9 +18,11 @@ vi.mock("../../../../app/components/forms/dialog.tsx", () => ({
 const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
 const COUNT = Number(process.env["HOLDFAST_TEST_HISTORIES"] ?? sizeForRun(3, 300));
 const WORLDS = { Kinde: openKindeWorld, Stripe: openStripeWorld };
-const CASES = (["Kinde", "Stripe"] as const).flatMap((provider) =>
+const FRESH_CASES = (["Kinde", "Stripe"] as const).flatMap((provider) =>
   Array.from({ length: COUNT }, (_, index) => [provider, SEED + index] as const),
 );
+/** With seed 282, a failed repair changes a meter that an earlier run left in the same state. */
+const CASES = [...FRESH_CASES, ["Kinde", 282] as const];
 
 test.for(CASES)(
   "%s, seed %i: a problem is shown until it is solved, amounts are true, and the screens end green",

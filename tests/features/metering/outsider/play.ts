@@ -106,7 +106,8 @@ export class History {
     );
     this.goodRuns = await this.countGoodRuns();
     for (const [agreementId, units] of await this.differences())
-      if (units !== 0 && !this.accepted.has(`${agreementId} ${units}`)) this.wrong.add(agreementId);
+      if (units === 0) this.wrong.delete(agreementId);
+      else if (!this.accepted.has(`${agreementId} ${units}`)) this.wrong.add(agreementId);
   }
 
   private async countGoodRuns(): Promise<number> {
