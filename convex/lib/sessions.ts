@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { restoredAtMs } from "../../lib/rules/operations/restore-time";
+import { restoredAtMs } from "../../lib/rules/billing/restore-time";
 import type { Doc } from "../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../_generated/server";
 

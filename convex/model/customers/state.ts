@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { grantEndMs } from "../../../lib/rules/gate/grants";
-import { restoredAtMs } from "../../../lib/rules/operations/restore-time";
+import { restoredAtMs } from "../../../lib/rules/billing/restore-time";
 import { addOnsValidator } from "../../../lib/rules/pricing/add-ons";
 import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import { DAY_MS } from "../../../lib/shared/durations";

@@ -1,5 +1,5 @@
 import { NO_TOTALS } from "../../../lib/rules/dashboard/totals";
-import { restoredAtMs } from "../../../lib/rules/operations/restore-time";
+import { restoredAtMs } from "../../../lib/rules/billing/restore-time";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";

@@ -1,4 +1,4 @@
-import { restoredAtMs } from "../../../lib/rules/operations/restore-time";
+import { restoredAtMs } from "../../../lib/rules/billing/restore-time";
 import { type Bill, billDifference, withKnownTotal } from "../../../lib/rules/statements/changes";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import { must } from "../../../lib/shared/assert";

@@ -1,4 +1,4 @@
-import { restoredAtMs } from "../../../../lib/rules/operations/restore-time";
+import { restoredAtMs } from "../../../../lib/rules/billing/restore-time";
 import { must } from "../../../../lib/shared/assert";
 import { type Destination, newOutbox } from "../../../../lib/providers/stripe/outbox";
 import type { Outbox } from "../../../../lib/providers/stripe/validators";

@@ -1,4 +1,4 @@
-import { parseAnchor } from "../billing/cycle.ts";
+import { parseAnchor } from "./cycle.ts";
 
 /** When the database was last restored, or 0 if it never was. Throws for an invalid value, so that nothing is sent. */
 export function restoredAtMs(env: Readonly<Record<string, string | undefined>>): number {
