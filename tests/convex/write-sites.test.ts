@@ -30,6 +30,7 @@ test("only the listed files call admitJob", () => {
     "convex/labSteps.ts",
     "convex/model/gate/admission.ts",
     "convex/model/gate/calls.ts",
+    "convex/model/gate/replacement.ts",
   ]);
 });
 

@@ -71,7 +71,7 @@ async function runStories(seed: number) {
   const pickPlan = () => pick(["pro", "pro", "max", "team", "team", "max-yearly", "team-yearly"]);
   const choice = (plan = pickPlan()) => ({ plan, seats: plan.startsWith("team") ? pick([1, 2, 5, 12]) : 1 });
   // Holdfast does not know a subscription whose webhooks were all lost until its daily search.
-  const refusal = isPlain ? /^A trial cannot/ : /^A trial cannot|has no subscription/;
+  const refusal = isPlain ? /^A trial can(not| change)/ : /^A trial can(not| change)|has no subscription/;
   const change = async (buyer: Buyer, { customer }: Subscription) => {
     const { status, detail } = await buyer.change(choice());
     const isDebtor = stripe.invoicesOf(customer).some((each) => each.status === "open");
