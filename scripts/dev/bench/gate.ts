@@ -261,7 +261,7 @@ function compareJobs(
     "life cycles/s, one account": ({ accounts }) => rate(accounts.slice(0, 1)),
     [`life cycles/s, ${ACCOUNTS} accounts`]: ({ accounts }) => rate(accounts),
     [`life cycles/s, one service key, ${ACCOUNTS} customers`]: ({ customers }) => rate(customers),
-    "lone admission, median ms": ({ customers }) => idleLatencyMs(customers),
+    "lone admission, median µs": async ({ customers }) => 1_000 * (await idleLatencyMs(customers)),
     [`admission at ${arrivals} jobs/s, p99 ms`]: ({ customers }) => p99LatencyMs(customers, arrivals),
   };
   return compareSides(sides, comparisons, rounds);
