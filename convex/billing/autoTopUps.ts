@@ -4,7 +4,7 @@ import { operatorOrServiceMutation } from "../lib/functions";
 import { requireCustomer } from "../lib/principal";
 import { customerValidator, viewCustomer } from "../model/customers/view";
 import { stopTopUpOnRequest } from "../model/providers/stripe/topUpRules";
-import { syncTopUpRuleWithPack } from "../model/subscriptions/topUps/consent";
+import { syncTopUpRuleWithPack } from "../model/subscriptions/packs/consent";
 
 export const experimental_reuseContext = true;
 

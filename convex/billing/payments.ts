@@ -3,7 +3,7 @@ import { dashboardUrl } from "../../lib/providers/stripe/settings";
 import { operatorOrServiceQuery, operatorQuery, serverQuery } from "../lib/functions";
 import { requireCustomer } from "../lib/principal";
 import { requireAccount } from "../model/customers/openAccount";
-import { requireUndeletedAccount } from "../model/subscriptions/sales/offers";
+import { requireUndeletedAccount } from "../model/subscriptions/offers/offers";
 import { paymentsValidator, readPayments } from "../model/subscriptions/payments/view";
 import { cacheBustingArgs } from "../tables/validators";
 

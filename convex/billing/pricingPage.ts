@@ -3,7 +3,7 @@ import {
   pricingPageArgs,
   pricingPageValidator,
   readPricingPage,
-} from "../model/subscriptions/sales/pricingPage";
+} from "../model/subscriptions/offers/pricingPage";
 import { cacheBustingArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;

@@ -37,7 +37,7 @@ import { buysOnlyPacks } from "../model/providers/packBuyers";
 import { writeAuditLog } from "../model/records/auditLog";
 import { reportArgs } from "../model/statements/misstated";
 import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/changes/endQuote";
-import { subscriptionChangeResultValidator, changeArgs } from "../model/subscriptions/changes/validators";
+import { subscriptionChangeResultValidator, changeArgs } from "../model/subscriptions/sales/changeValidators";
 import {
   findScheduledPrices,
   scheduledPricesValidator,

@@ -9,7 +9,7 @@ import { endSubscriptionNow } from "./changes/endNow";
 import { endArgs, type EndResult, endResultValidator } from "./changes/endQuote";
 import { changePlanOrPrices } from "./changes/priceMoves";
 import { withStripe } from "./reads/refresh";
-import { changeArgs, subscriptionChangeResultValidator } from "./changes/validators";
+import { changeArgs, subscriptionChangeResultValidator } from "./sales/changeValidators";
 import { checkOut, loadBuyer } from "./sales/checkout";
 
 /** The customer page's calls to Stripe. They have their own module, so that the page's queries do not load Stripe's library. */

@@ -1,5 +1,5 @@
-// An oxlint plugin that enforces the layering of imports. A folder in lib, lib/rules, lib/providers, convex/model or
-// app/components may import only the folders listed before it. Product code must not import a stand-in (see `STAND_INS`) or a development
+// An oxlint plugin that enforces the layering of imports. A folder in one of the `TREES`
+// may import only the folders listed before it. Product code must not import a stand-in (see `STAND_INS`) or a development
 // tool, and no Convex module may import an entry file. The folders of app share code only through app/components.
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -28,6 +28,12 @@ const MODEL_LAYERS = `
   .trim()
   .split(/\s+/);
 
+const SUBSCRIPTION_LAYERS = `
+  readState reviews catchUp unfinished emails packs renewals reads sales changes
+  topUps offers payments attach hosted operatorActions`
+  .trim()
+  .split(/\s+/);
+
 const COMPONENT_LAYERS = `
   ui queries forms lists billing usage jobs links entries statements keys session`
   .trim()
@@ -38,6 +44,7 @@ const TREES = [
   { prefix: "lib/rules/", layers: RULE_LAYERS },
   { prefix: "lib/providers/", layers: ["kinde", "stripe"] },
   { prefix: "lib/", layers: [...PRODUCT, ...STAND_INS] },
+  { prefix: "convex/model/subscriptions/", layers: SUBSCRIPTION_LAYERS },
   { prefix: "convex/model/", layers: MODEL_LAYERS },
   { prefix: "app/components/", layers: COMPONENT_LAYERS },
 ];
@@ -73,7 +80,7 @@ export function layerError(file: string, target: string): string | null {
   const tree = TREES.find(({ prefix }) => file.startsWith(prefix) && target.startsWith(prefix));
   if (tree === undefined) return null;
   const { prefix, layers } = tree;
-  const [own = "", used = ""] = [file, target].map((path) => path.slice(prefix.length).split("/")[0]);
+  const [own = "", used = ""] = [file, target].map((path) => path.slice(prefix.length).split(/[/.]/)[0]);
   const unlisted = [own, used].find((folder) => !layers.includes(folder));
   if (unlisted !== undefined) return `Add ${unlisted} to the layers in ${THIS_FILE}.`;
   if (layers.indexOf(used) <= layers.indexOf(own)) return null;

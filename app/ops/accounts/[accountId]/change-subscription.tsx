@@ -5,7 +5,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { HeldAddOn } from "../../../../convex/model/customers/heldAddOns.ts";
-import type { SubscriptionChangeResult } from "../../../../convex/model/subscriptions/changes/validators.ts";
+import type { SubscriptionChangeResult } from "../../../../convex/model/subscriptions/sales/changeValidators.ts";
 import { formatMoney, formatTotal } from "../../../../lib/rules/billing/money.ts";
 import { type AddOns, countOf } from "../../../../lib/rules/pricing/add-ons.ts";
 import { unbilledUsageWarning } from "../../../../lib/providers/stripe/offer-text.ts";

@@ -1,7 +1,7 @@
 import type { Stripe } from "stripe";
 import { cancelAtPeriodEnd, cancelNow, withdrawUnpaidChange } from "../../../../lib/providers/stripe/changes";
 import { chargesNothing } from "../../../../lib/providers/stripe/phase";
-import { editRenewal } from "../renewals/write";
+import { editRenewal } from "./renewal";
 import type { Buyer } from "../sales/buyer";
 import { type Ctx, refreshBuyer, type SaleRequest } from "../sales/checkout";
 import { type CurrentSubscription, readCurrentSubscription } from "./current";

@@ -16,7 +16,7 @@ import type { Ctx } from "../sales/checkout";
 import type { CurrentSubscription } from "./current";
 import type { Amounts } from "./quotes";
 import { feeChangeDirection, type PlanChangeTarget, type SubscriptionStep } from "./steps";
-import type { SubscriptionChangeResult } from "./validators";
+import type { SubscriptionChangeResult } from "../sales/changeValidators";
 
 /** Quotes a change of a subscription's plan, seats or add-ons. */
 

@@ -10,7 +10,7 @@ import { withAdvice } from "../../../../lib/shared/warning";
 import { changeExclusively } from "../sales/attach";
 import { checkWithdrawable } from "./current";
 import type { endArgs, EndQuote, EndResult } from "./endQuote";
-import { flushUsage } from "./complete";
+import { flushUsage } from "../reads/complete";
 import type { Buyer } from "../sales/buyer";
 import { type Ctx, refreshBuyer } from "../sales/checkout";
 

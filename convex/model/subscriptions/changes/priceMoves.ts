@@ -16,7 +16,7 @@ import { asBought } from "../../../../lib/providers/stripe/shopper";
 import { internal } from "../../../_generated/api";
 import { refuse } from "../../../lib/refuse";
 import type { LocalPlan } from "../../catalog/plans";
-import { editRenewal } from "../renewals/write";
+import { editRenewal } from "./renewal";
 import { changeExclusively } from "../sales/attach";
 import type { Buyer } from "../sales/buyer";
 import { type Ctx, refreshBuyer } from "../sales/checkout";
@@ -30,7 +30,7 @@ import {
   readCurrentSubscription,
 } from "./current";
 import { addMissingItems } from "./missingItems";
-import type { SubscriptionChangeResult } from "./validators";
+import type { SubscriptionChangeResult } from "../sales/changeValidators";
 
 /** Moves subscribers to the prices that their plan lists today, at the end of their periods. */
 

@@ -8,7 +8,7 @@ import { refuse } from "../../../lib/refuse";
 import { findHostedPurchase } from "../../../lib/lookups";
 import { writeAuditLog } from "../../records/auditLog";
 import { countAttempt } from "./purchase";
-import { requireUndeletedAccount } from "../sales/offers";
+import { requireUndeletedAccount } from "../offers/offers";
 import { withStripe } from "../reads/refresh";
 
 export const experimental_reuseContext = true;

@@ -14,12 +14,12 @@ import { planSettingSubscriptionOf } from "../../../lib/subscribers";
 import { writeAuditLog } from "../../records/auditLog";
 import { cancelRenewal } from "../changes/cancel";
 import { readCurrentSubscription } from "../changes/current";
-import { editRenewal } from "../renewals/write";
-import { refreshPortalSetting } from "./portalSetting";
-import { countAttempt, nextPurchaseLeaseEndMs } from "./purchase";
+import { editRenewal } from "../changes/renewal";
+import { refreshPortalSetting, withStripe } from "../reads/refresh";
+import { countAttempt } from "./purchase";
+import { nextPurchaseLeaseEndMs } from "../sales/attach";
 import { cancellationArgs, type CancellationState, cancellationStateValidator } from "./views";
-import { requireUndeletedAccount } from "../sales/offers";
-import { withStripe } from "../reads/refresh";
+import { requireUndeletedAccount } from "../offers/offers";
 import { type Ctx, loadBuyer, refreshBuyer } from "../sales/checkout";
 
 export const experimental_reuseContext = true;

@@ -9,7 +9,7 @@ import { kindOfSubject } from "../../../../lib/providers/stripe/events";
 import { readChargeback } from "../../../../lib/providers/stripe/invoice-reads";
 import { readPrice } from "../../../../lib/providers/stripe/price-reads";
 import { findSessionId, readPurchase } from "../../../../lib/providers/stripe/payment-reads";
-import { readCustomer } from "../../../../lib/providers/stripe/reads";
+import { readCustomer, isPortalCancellationOff } from "../../../../lib/providers/stripe/reads";
 import { hasEnded } from "../../../../lib/providers/stripe/subscriptions";
 import { findTopUpId, readTopUp } from "../../../../lib/providers/stripe/top-up-calls";
 import { readUnusedYears } from "../../../../lib/providers/stripe/unused-fee";
@@ -20,8 +20,8 @@ import { refuse } from "../../../lib/refuse";
 import type { ClaimedEvent } from "../../inbox/worker";
 import { storeNewPrices } from "../../stripe/prices";
 import { throwStripeApiError } from "../../stripe/refusals";
-import { finishChange } from "../changes/complete";
-import type { UnfinishedChange } from "../changes/remaining";
+import { finishChange } from "./complete";
+import type { UnfinishedChange } from "./remaining";
 
 /** An upgrade can leave three steps: the renewal, the metered items, and the renewal with those items. */
 const STEPS_MAX = 3;
@@ -110,4 +110,11 @@ export async function withStripe<Result>(
       thrown instanceof StripeSetupError || (failure.kind === "rejected" && failure.isInvalid);
     return isInvalid ? refuse("invalid", failure.error) : throwStripeApiError(failure.error);
   }
+}
+
+/** Returns whether Stripe's portal forbids canceling. It stores the answer, so that loading the hosted page calls nothing. */
+export async function refreshPortalSetting(ctx: ActionCtx, stripe: Stripe): Promise<boolean> {
+  const isCancellationOff = await isPortalCancellationOff(stripe);
+  await ctx.runMutation(internal.model.subscriptions.hosted.portalSetting.save, { isCancellationOff });
+  return isCancellationOff;
 }

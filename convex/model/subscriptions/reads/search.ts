@@ -7,7 +7,7 @@ import { usesStripeSubscriptions } from "../../../../lib/providers/stripe/settin
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import { beginRun, finishRun } from "../../../lib/runs";
-import { refreshPortalSetting } from "../hosted/portalSetting";
+import { refreshPortalSetting } from "./refresh";
 import { type EventDeliveryCounts, eventDeliveryCountsValidator } from "./searchSteps";
 
 /*

@@ -20,8 +20,8 @@ import type { TopUpRule } from "../../gate/topUpTrigger";
 import { requestInvoiceRead } from "../../providers/stripe/invoiceQueue";
 import { pauseTopUpRule, stopTopUpRule } from "../../providers/stripe/topUpRules";
 import { readSettings } from "../../records/settings";
-import { ACTOR } from "../reads/customer";
-import { syncTopUpRuleWithPack } from "./consent";
+import { ACTOR } from "../readState";
+import { syncTopUpRuleWithPack } from "../packs/consent";
 import { findPackPurchaseObstacle } from "./obstacle";
 import { topUpRunTicketValidator } from "./queue";
 

@@ -17,7 +17,6 @@ import type { LocalPlan } from "../../catalog/plans";
 import { reportNow } from "../../metering/reportRun";
 import { throwStripeApiError } from "../../stripe/refusals";
 import { writeDueRenewal } from "../renewals/write";
-import type { EarlierPrices } from "./quotes";
 import type { UnfinishedChange } from "./remaining";
 
 /**
@@ -76,7 +75,7 @@ export async function withEarlierPrices(
   plan: LocalPlan,
 ): Promise<LocalPlan> {
   const request = { accountId, plan: plan.key, nowMs: Date.now() };
-  const earlier: EarlierPrices | null = await ctx.runQuery(
+  const earlier: Pick<LocalPlan, "fee" | "prices"> | null = await ctx.runQuery(
     internal.model.subscriptions.changes.quotes.earlierPrices,
     request,
   );

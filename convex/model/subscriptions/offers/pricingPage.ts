@@ -37,7 +37,7 @@ import { featureUsage } from "../../usage/featureUsage";
 import { addOnOfferValidator, listAddOnOffers } from "./addOnOffers";
 import { quoteUpgrade } from "./offers";
 import { scheduledStartOf } from "../changes/quotes";
-import { readPurchaseEligibility } from "./buyer";
+import { readPurchaseEligibility } from "../sales/buyer";
 
 /**
  * The offers for a seller's own pricing page. Unlike the hosted page, this also lists the customer's current plan and

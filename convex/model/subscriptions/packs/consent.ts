@@ -27,8 +27,8 @@ import {
   stopTopUpRule,
 } from "../../providers/stripe/topUpRules";
 import { writeAuditLog } from "../../records/auditLog";
-import { ACTOR } from "../reads/customer";
-import { applyPurchase } from "../sales/packs";
+import { ACTOR } from "../readState";
+import { applyPurchase } from "./purchases";
 
 /**
  * Turns automatic top-up on once the purchase in which the customer consented to it is paid. Turns it off if a payment

@@ -1,9 +1,11 @@
-import type { Doc } from "../../../_generated/dataModel";
-import type { MutationCtx } from "../../../_generated/server";
-import { findStripeReadState } from "../../../lib/lookups";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { findStripeReadState } from "../../lib/lookups";
 
 /** The row in `stripeReads` of one Stripe object. */
 
+/** The audit log's name for whatever a read changes. */
+export const ACTOR = "Stripe";
 const FULL_READS = "debts";
 export const PORTAL = "customer portal";
 

@@ -46,8 +46,8 @@ import { allowanceAfterPlanChange } from "../../pricing/allowance";
 import { termsTimeline } from "../../pricing/history";
 import { estimateChange, scheduledStartOf, unbilledUsageOf } from "../changes/quotes";
 import { findScheduledPrices } from "../changes/scheduledPrices";
-import { PORTAL } from "../reads/state";
-import { readPurchaseEligibility } from "./buyer";
+import { PORTAL } from "../readState";
+import { readPurchaseEligibility } from "../sales/buyer";
 
 /** The plans and packs that the hosted page offers a customer. Listing them makes no request to Stripe. */
 

@@ -15,7 +15,7 @@ import type { MutationCtx } from "../../../_generated/server";
 import { findGrant, requireGrant, resizeGrant, saveGrant } from "../../gate/grants";
 import { queueCustomerRollup } from "../../records/customerIndex";
 import { setReviewFinding } from "../../reviews/findings";
-import { ACTOR } from "../reads/customer";
+import { ACTOR } from "../readState";
 
 const kind = "stripe_purchase_unsettled";
 
