@@ -28,7 +28,7 @@ interface ProductOptions extends Partial<LocalBackendOptions> {
 
 /**
  * Starts the real HTTP handlers on the real functions, with a service key. Every response is checked against its
- * schema.
+ * schema, and must have no other field.
  */
 export async function openProduct(
   { env = {}, secret: savedSecret, ...options }: ProductOptions = {},
@@ -91,7 +91,10 @@ export async function openProduct(
         response.status < 300
           ? routes.find((route) => route.operationId === operationId)?.responses[response.status]?.schema
           : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
-      must(schema, `${line} has no schema for ${response.status}`).parse(json);
+      // Parsing drops the fields that the schema lacks.
+      const documented = must(schema, `${line} has no schema for ${response.status}`).parse(json);
+      const extra = extraFields(json, documented);
+      if (extra.length > 0) throw new Error(`${line} returned ${extra.join(", ")}, which OpenAPI lacks`);
       return { ...json, status: response.status };
     };
 
@@ -118,6 +121,16 @@ export async function openProduct(
       return client((await operator(`POST /accounts/${accountId}/keys`)).secret);
     },
   };
+}
+
+/** Returns the paths that `value` has and `documented` lacks. */
+function extraFields(value: unknown, documented: unknown): string[] {
+  if (typeof value !== "object" || value === null || value === documented) return [];
+  return Object.entries(value).flatMap(([key, child]) =>
+    Object.hasOwn(documented as object, key)
+      ? extraFields(child, (documented as Record<string, unknown>)[key]).map((path) => `${key}.${path}`)
+      : [key],
+  );
 }
 
 /**
