@@ -1,8 +1,5 @@
 // `npm run stripe-sync`: asks a running server to create its plans' products, meters and prices in Stripe.
-import type {
-  PriceMoveResultPage,
-  SyncResult,
-} from "../lib/server/api/subscriptions/stripe-catalog-routes.ts";
+import type { PriceMoveResultPage, SyncResult } from "../lib/server/api/subscriptions/stripe-sync-routes.ts";
 import { SUBSCRIBERS_COUNTED_MAX } from "../lib/providers/stripe/subscriptions.ts";
 import { createApiClient, callOrThrow } from "./support/api-client.ts";
 import { runCommand, usageError } from "./support/cli.ts";

@@ -8,7 +8,7 @@ import {
 import { CHECKOUT_DEFAULTS } from "../providers/stripe/checkout-settings.ts";
 import { failureOf } from "../providers/stripe/client.ts";
 import { findPromotionCodeId } from "../providers/stripe/promotion-codes.ts";
-import type { Pack } from "../providers/stripe/purchases.ts";
+import type { Pack } from "../providers/stripe/packs.ts";
 import { failed, type CheckFinding, ok } from "./report.ts";
 import {
   checkAssumption,

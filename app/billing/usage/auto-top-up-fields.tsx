@@ -8,7 +8,7 @@ import {
   termsText,
   type TopUpTrigger,
 } from "../../../lib/providers/stripe/auto-top-up.ts";
-import type { Pack } from "../../../lib/providers/stripe/purchases.ts";
+import type { Pack } from "../../../lib/providers/stripe/packs.ts";
 import { CheckboxField } from "../../components/ui/field.tsx";
 import { amountText, parseAmount, type ParsedUnits, parseUnits } from "../../components/forms/parse-units.ts";
 import { AmountField, UnitsField } from "../../components/forms/units-field.tsx";

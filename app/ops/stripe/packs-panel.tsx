@@ -6,7 +6,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
-import type { Pack } from "../../../lib/providers/stripe/purchases.ts";
+import type { Pack } from "../../../lib/providers/stripe/packs.ts";
 import { formatNamedAmount } from "../../../lib/shared/unit-text.ts";
 import { parseAmountInput } from "../../../lib/rules/dashboard/typed-price.ts";
 import { Button } from "../../components/ui/button.tsx";

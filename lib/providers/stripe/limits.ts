@@ -1,7 +1,7 @@
 import { formatMoney, toScaled } from "../../rules/billing/money.ts";
 import { amountsOf, type PriceRule } from "../../rules/billing/prices.ts";
 import { toMinorUnits } from "./amounts.ts";
-import type { Pack } from "./purchases.ts";
+import type { Pack } from "./packs.ts";
 
 /* Stripe's limits on amounts, which are stricter than Holdfast's. */
 

@@ -1,18 +1,8 @@
 import { type Infer, v } from "convex/values";
 import { fromMinorUnits } from "./amounts.ts";
+import { type Pack, packValidator } from "./packs.ts";
 
 /* A pack is sold through a Checkout Session that carries its terms, so a later edit of the pack changes no purchase. */
-
-export const packValidator = v.object({
-  key: v.string(),
-  name: v.string(),
-  feature: v.string(),
-  units: v.number(),
-  amount: v.string(),
-  currency: v.string(),
-  expiresAfterDays: v.optional(v.number()),
-});
-export type Pack = Infer<typeof packValidator>;
 
 const termsValidator = packValidator
   .pick("feature", "units", "expiresAfterDays")

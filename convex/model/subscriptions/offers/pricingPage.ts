@@ -21,7 +21,7 @@ import {
   withCustomerTerms,
 } from "../../../../lib/providers/stripe/shopper";
 import { sortPlansForDisplay, shownPlan } from "../../../../lib/providers/stripe/offers";
-import { packValidator } from "../../../../lib/providers/stripe/purchases";
+import { packValidator } from "../../../../lib/providers/stripe/packs";
 import { usesStripeSubscriptions } from "../../../../lib/providers/stripe/settings";
 import type { QueryCtx } from "../../../_generated/server";
 import { findAccountByExternalId } from "../../../lib/lookups";

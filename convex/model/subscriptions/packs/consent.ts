@@ -8,7 +8,7 @@ import {
   type TopUpTrigger,
   topUpTriggerError,
 } from "../../../../lib/providers/stripe/auto-top-up";
-import type { Pack } from "../../../../lib/providers/stripe/purchases";
+import type { Pack } from "../../../../lib/providers/stripe/packs";
 import { must } from "../../../../lib/shared/assert";
 import { internal } from "../../../_generated/api";
 import type { Doc } from "../../../_generated/dataModel";

@@ -3,7 +3,7 @@ import { type Infer, v } from "convex/values";
 import { assert, must } from "../../../../lib/shared/assert";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations";
 import type { Consent } from "../../../../lib/providers/stripe/auto-top-up";
-import { type Pack, packValidator } from "../../../../lib/providers/stripe/purchases";
+import { type Pack, packValidator } from "../../../../lib/providers/stripe/packs";
 import {
   isPayable,
   monthStartMs,
