@@ -18,7 +18,7 @@ import {
 import { RECONCILED_FOR_MS } from "../model/metering/reconcileScope";
 import { hasEverHadProvider } from "../model/providers/meters";
 import { anyContainsText, findLastReconciliation } from "../lib/lookups";
-import { reviewsWithStatus } from "../model/reviews/reads";
+import { openReviewsOfKind } from "../model/reviews/reads";
 import { findRun } from "../lib/runs";
 import schema from "../schema";
 import { accountName } from "../model/records/displayNames";
@@ -171,10 +171,11 @@ export const differences = operatorQuery({
           findings.push({ accountId: meter.accountId, rank: rank++ });
       }
     }
-    const reviews = await reviewsWithStatus(ctx, "open").order("desc").take(FINDINGS_READ_MAX);
-    const ofTotals = reviews.filter(({ kind }) => TOTAL_REVIEW_KINDS.includes(kind));
-    for (const [rank, { accountId }] of ofTotals.entries())
-      if (accountId !== null) findings.push({ accountId, rank });
+    for (const kind of TOTAL_REVIEW_KINDS) {
+      const reviews = await openReviewsOfKind(ctx, kind).order("desc").take(FINDINGS_READ_MAX);
+      for (const [rank, { accountId }] of reviews.entries())
+        if (accountId !== null) findings.push({ accountId, rank });
+    }
     const shown = [];
     // Take findings from each kind in turn. Accepted findings are kept forever, so one kind could otherwise use up the
     // reads.

@@ -58,6 +58,10 @@ export function reviewsWithStatus({ db }: Reader, status: Review["status"]): Rev
   return db.query("reviews").withIndex("by_status", (q) => q.eq("status", status));
 }
 
+export function openReviewsOfKind({ db }: Reader, kind: ReviewKindName): Reviews {
+  return db.query("reviews").withIndex("by_kind_status", (q) => q.eq("kind", kind).eq("status", "open"));
+}
+
 export function reviewsOfAccount({ db }: Reader, accountId: Id<"accounts">, sinceMs: number = 0): Reviews {
   return db
     .query("reviews")

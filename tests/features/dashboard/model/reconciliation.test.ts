@@ -119,7 +119,12 @@ describe("a meter on the screen", () => {
     const listed = async () => (await there.query<Page>("dashboard/reconciliation:differences", {})).accounts;
     expect(await listed()).toMatchObject([{ meters: [{ standing: "needs_review", differenceUnits: -500 }] }]);
     const [review] = await kinde.ledger.reviews();
-    await there.mutation("reviews:decide", { reviewId: review!._id, decision: "accept" });
+    // Newer reviews of another kind do not hide the meter.
+    const { _id: reviewId, _creationTime, ...fields } = review!;
+    const row = { ...fields, kind: "dead_event", subject: "event", late: null };
+    await kinde.backend.mutation("testRows:insert", { table: "reviews", row, times: 100 });
+    expect(await listed()).toHaveLength(1);
+    await there.mutation("reviews:decide", { reviewId, decision: "accept" });
     expect(await meterThere()).toMatchObject({ standing: "accepted" });
     expect(await kinde.ledger.reconcile()).toMatchObject({
       counts: { accepted_closed_cycle_drift: 1 },
