@@ -42,7 +42,9 @@ async function openMistake() {
 test("one save corrects a waiting fee as an edit and then a correction do", async () => {
   const [once, twice] = [await openMistake(), await openMistake()];
   const correction = { ...RIGHT, correctFee: true };
-  await expect(once.put(correction)).rejects.toMatchObject({ data: { code: "invalid" } });
+  await expect(once.put(correction)).rejects.toMatchObject({
+    data: { code: "invalid", field: "correctFee" },
+  });
   expect(await once.put({ ...correction, editFirst: true, dryRun: true })).toMatchObject({
     warnings: [],
     feeReduction: { customers: 1, totals: { USD: "10.00" } },
