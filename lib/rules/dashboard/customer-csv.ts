@@ -14,12 +14,9 @@ interface CustomerRow extends Record<"externalId" | "email" | "planKey" | "statu
   readonly createdAtMs: number;
 }
 
-export const CUSTOMERS_CSV_HEADER: string = csvRow([
-  ..."accountId,externalId,name,email,plan,status,feature,usedUnits,limitUnits,cap,currency,amount".split(
-    ",",
-  ),
-  ..."createdAt,stage,planVersion,includedUnits".split(","),
-]);
+export const CUSTOMERS_CSV_HEADER: string =
+  "accountId,externalId,name,email,plan,status,feature,usedUnits,limitUnits,cap,currency,amount," +
+  "createdAt,stage,planVersion,includedUnits\r\n";
 
 /** Returns a customer's CSV rows: one for each currency of its charges, or a single row if there are no charges. */
 export function customerCsvRows(row: CustomerRow): string {
