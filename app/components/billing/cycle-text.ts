@@ -1,6 +1,7 @@
 import type { Cycle } from "../../../lib/rules/billing/cycle.ts";
 import { monthName, monthOf } from "../../../lib/rules/dashboard/months.ts";
-import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { dayName } from "../../../lib/shared/instant.ts";
 
 /**
  * Formats a cycle's first and last day, such as "Jan 1 – 31, 2027". The dates are in UTC, like the month in the cycle's
@@ -8,12 +9,11 @@ import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
  */
 export function cycleDates({ startMs, endMs }: Omit<Cycle, "name">): string {
   const lastMs = Math.max(startMs, endMs - 1);
-  const isWithinDay = Math.floor(startMs / DAY_MS) === Math.floor(lastMs / DAY_MS);
   const timeStyle = endMs - startMs < MINUTE_MS ? "medium" : "short";
   const format = new Intl.DateTimeFormat(undefined, {
     dateStyle: "medium",
     timeZone: "UTC",
-    ...(isWithinDay && { timeStyle }),
+    ...(dayName(startMs) === dayName(lastMs) && { timeStyle }),
   });
   return format.formatRange(startMs, lastMs);
 }
