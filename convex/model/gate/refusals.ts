@@ -12,10 +12,10 @@ import type { GateState } from "./state";
  * A refused job, extension or usage event. A refused extension triggers webhooks, but is not stored in the list of
  * refusals.
  */
-export interface RefusedRequest extends Pick<Doc<"refusals">, "key" | "kind" | "requestedUnits" | "refusal"> {
+export type RefusedRequest = Pick<Doc<"refusals">, "key" | "kind" | "requestedUnits" | "refusal"> & {
   readonly feature: string;
   readonly source: "job" | "extension" | "event";
-}
+};
 
 /**
  * Completes a refusal with its feature and the time at which a retry could succeed: when daily units reset, or a

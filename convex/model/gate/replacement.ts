@@ -63,7 +63,7 @@ export const endAndAdmit = internalMutation({
       await endJob(unit, job, "cancelled", 0, { replacedByAttempt: request.attempt });
       const result = await admitJob(unit, request, job.startedByService ?? false);
       if (result.kind === "admitted") return result;
-      return rollBack({ result, refusals: unit.refusals.map((refused) => ({ ...refused })) });
+      return rollBack({ result, refusals: unit.refusals });
     });
   },
 });
