@@ -62,8 +62,8 @@ export interface ReportState {
    * - `seenAtMs`: when the first of the two read-backs was sent.
    * - `readerUntilMs`: the end of one reader's claim on the read-back. The claim keeps concurrent readers from counting
    *   one failure several times.
-   * - `isResultKnown`: each of the attempts got a 503, or was confirmed and read back. The meter is checked all the same,
-   *   but screens take its total to be the one last read.
+   * - `isResultKnown`: Every attempt either got a 503, or was confirmed and read back. Holdfast still checks the meter,
+   *   but screens show the last total that it read.
    */
   readonly unsure: {
     readonly sinceMs: number;
@@ -137,7 +137,7 @@ export function withLeaseExpiry(stored: ReportState, nowMs: number): ReportState
 function withoutOldClock(state: ReportState, nowMs: number): ReportState {
   const { notBeforeMs, unsure } = state;
   const lastMs = latestPlausibleDueMs(nowMs);
-  const isUnsureAhead = unsure !== null && Math.max(...Object.values(unsure).map(Number)) > lastMs;
+  const isUnsureAhead = Object.values(unsure ?? {}).some((atMs) => typeof atMs === "number" && atMs > lastMs);
   if (notBeforeMs <= lastMs && !isUnsureAhead) return state;
   return {
     ...state,
