@@ -85,6 +85,7 @@ test("a link is created and clicked, and the click appears with the reason it wa
   await expect(locateTableRows(page, "Entries")).toHaveCount(2);
   await page.getByLabel("Search entries").fill("other-code");
   await expect(page.getByText("No entries", { exact: true })).toBeVisible();
+  await expect(page.getByText("Exports ignore the search")).toBeVisible();
 
   const download = page.waitForEvent("download");
   await page.getByRole("link", { name: "Export CSV" }).click();

@@ -1,7 +1,7 @@
 import type { WebSocketRoute } from "@playwright/test";
 import { expect, openMenuPage, signUp, test } from "./stack.ts";
 
-test("a confirmation dialog can be closed while offline, and the confirmed action runs after reconnecting", async ({
+test("offline, a confirmed action waits for the connection, and a dialog that fails to load can be tried again", async ({
   page,
   stack,
 }) => {
@@ -18,6 +18,7 @@ test("a confirmation dialog can be closed while offline, and the confirmed actio
   await page.getByLabel("Code").fill("left-offline");
   await page.getByRole("button", { name: "Create short link" }).click();
   await page.getByRole("link", { name: "Details of /left-offline" }).click();
+  await fetch(`${stack.url}/left-offline`, { redirect: "manual" });
   await page.getByRole("button", { name: "Disable" }).click();
 
   isAway = true;
@@ -32,6 +33,13 @@ test("a confirmation dialog can be closed while offline, and the confirmed actio
   isAway = false;
   // Allow a long timeout, because the client backs off after each failed reconnect.
   await expect(page.getByText("disabled", { exact: true })).toBeVisible({ timeout: 30_000 });
+
+  await page.route("**/_next/static/**", (route) => route.abort("internetdisconnected"));
+  await page.getByRole("button", { name: "Why?" }).click();
+  await expect(page.getByText("The dialog could not be opened").first()).toBeVisible();
+  await page.unrouteAll();
+  await page.getByRole("button", { name: "Why?" }).click();
+  await expect(page.getByRole("dialog", { name: /^Why was this/ })).toBeVisible();
 });
 
 test("a live query that times out is tried again, and the page stays", async ({ page, stack }) => {

@@ -1,6 +1,6 @@
 import type { Page } from "@playwright/test";
 import { expectAccessible } from "./screen-checks.ts";
-import { collectErrors, expect, openMenuPage, locateTableRows, signUp, test } from "./stack.ts";
+import { collectErrors, expect, openMenuPage, locateTableRows, signIn, signUp, test } from "./stack.ts";
 
 const expectCreditsLeft = (page: Page, left: number, all = 10) =>
   expect(page.getByText(`${left} of ${all} credits left`)).toBeVisible();
@@ -28,7 +28,9 @@ test("a reminder costs a credit, appears on another screen and is marked as read
   stack,
 }) => {
   const errors = collectErrors(context);
-  await signUp(page, stack);
+  const person = await signUp(page, stack);
+  const otherTab = await context.newPage();
+  await otherTab.goto(`${stack.siteUrl}/app`);
   await openMenuPage(page, "Reminders");
 
   await expectCreditsLeft(page, 10);
@@ -63,8 +65,16 @@ test("a reminder costs a credit, appears on another screen and is marked as read
   await arrived.getByRole("button", { name: "Dismiss notification" }).click();
   await expect(arrived).toHaveCount(0);
 
+  // A sign-out removes the notification, the name and the email from another tab.
+  const personal = ["Arrive soon", person.name, person.email].map((text) => otherTab.getByText(text));
+  for (const each of personal) await expect(each).toBeVisible();
+  await page.getByRole("link", { name: "Sign out" }).click();
+  await page.waitForURL(`${stack.siteUrl}/`);
+  for (const each of personal) await expect(each).toHaveCount(0);
+  await otherTab.close();
+
   // A newly opened app shows no notification, so the menu announces the reminder.
-  await page.reload();
+  await signIn(page, stack, person);
   await expect(page.getByRole("link", { name: /^Reminders/ })).toContainText("1 unread");
   await openMenuPage(page, "Reminders");
   await expect(page.getByRole("heading", { level: 2 }).first()).toHaveText("Due now");
