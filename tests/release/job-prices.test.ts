@@ -155,7 +155,7 @@ const SETTLED: Row[] = [
   ],
 ];
 
-test.each(["f5b9140a", "b35cf7bc", "8d27c030", "598e9478", "83277f86"])(
+test.each(["f5b9140a", "b35cf7bc", "8d27c030", "598e9478", "83277f86", "45faa5c5"])(
   "%s: its jobs and statements are unchanged",
   async (commit) => {
     const { recorded, as, statement } = await upgrade(commit);

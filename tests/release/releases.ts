@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
-import surface from "./83277f86-surface.json" with { type: "json" };
+import surface from "./45faa5c5-surface.json" with { type: "json" };
 
 interface Release {
   /** Names the release's files in this folder. */
@@ -28,6 +28,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "8d27c030", version: "0.8.0" },
   { commit: "598e9478", version: "0.9.0" },
   { commit: "83277f86", version: "0.10.0" },
+  { commit: "45faa5c5" },
 ];
 
 /** Lists of names, which are separated by spaces. */
@@ -53,7 +54,7 @@ interface Surface {
   readonly webhooks: Lists;
 }
 
-/** The names that programs written for 0.10.0 rely on. */
+/** The names that programs written for 0.11.0 rely on. */
 export const SURFACE: Surface = surface;
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>

@@ -1,4 +1,4 @@
-// Tests the SDK of 0.10.0 against today's server, because customers' backends may not have updated. The tarball is the
+// Tests the SDK of 0.11.0 against today's server, because customers' backends may not have updated. The tarball is the
 // output of `npm pack ./lib/sdk` at that release.
 import { spawnSync } from "node:child_process";
 import { copyFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -15,9 +15,9 @@ import { startProxiedHoldfast } from "../lib/sdk/holdfast-server.ts";
 import { startModel, WORD } from "../lib/sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
-const PACKED_SDK = "83277f86-sdk.tgz";
+const PACKED_SDK = "45faa5c5-sdk.tgz";
 
-test("the SDK of 0.10.0 works against the current server", { tags: ["slow"] }, async () => {
+test("the SDK of 0.11.0 works against the current server", { tags: ["slow"] }, async () => {
   const folder = unpack(PACKED_SDK);
   const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
   const { holdfastMiddleware } = (await import(join(folder, "package/dist/ai/index.js"))) as typeof AiSdk;
@@ -91,7 +91,7 @@ test("the SDK of 0.10.0 works against the current server", { tags: ["slow"] }, a
   expect(errors).toEqual([]);
 });
 
-test("the SDK of 0.10.0 shares a run's budget, and refunds the run", async () => {
+test("the SDK of 0.11.0 shares a run's budget, and refunds the run", async () => {
   const sdk = (await import(join(unpack(PACKED_SDK), "package/dist/index.js"))) as typeof Sdk;
   const server = await startProxiedHoldfast();
   onTestFinished(() => server.close());
@@ -111,7 +111,7 @@ test("the SDK of 0.10.0 shares a run's budget, and refunds the run", async () =>
 });
 
 test(
-  "the SDK of 0.10.0 settles a kept hold once, and starts a run with typical holds",
+  "the SDK of 0.11.0 settles a kept hold once, and starts a run with typical holds",
   { tags: ["slow"] },
   async () => {
     const sdk = (await import(join(unpack(PACKED_SDK), "package/dist/index.js"))) as typeof Sdk;
@@ -131,9 +131,9 @@ test(
   },
 );
 
-test("the examples in the manual of 0.10.0 compile with the current SDK", { tags: ["slow"] }, () => {
+test("the examples in the manual of 0.11.0 compile with the current SDK", { tags: ["slow"] }, () => {
   const folder = tempFolder();
-  copyFileSync(join(import.meta.dirname, "83277f86-examples.txt"), join(folder, "examples.mts"));
+  copyFileSync(join(import.meta.dirname, "45faa5c5-examples.txt"), join(folder, "examples.mts"));
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
   const paths = {
     "@holdfast/sdk": [join(ROOT, "lib/sdk/index.ts")],

@@ -64,7 +64,7 @@ test.each(RELEASES)(
   },
 );
 
-describe("release 0.10.0", { timeout: 120_000 }, () => {
+describe("release 0.11.0", { timeout: 120_000 }, () => {
   const { serverFunctions, fields, errorCodes, variables, sdkExports } = SURFACE;
 
   test("functions that its server calls keep their path, kind and arguments, and require no new argument", async () => {
@@ -181,6 +181,7 @@ expectTypeOf<
     sdk.ApiKey,
     sdk.JobRunningProblem,
     sdk.PlanInUseProblem,
+    sdk.FeatureInUseProblem,
     sdk.TypedWebhookEvent,
     sdk.WebhookEventData,
     sdk.ModelUse,
@@ -199,6 +200,10 @@ expectTypeOf<
     sdk.ChildJobOptions,
     sdk.RefusalProblem,
     sdk.KindKey<sdk.PriceList>,
+    sdk.AnyRunningJob,
+    sdk.AnyStartedJob,
+    sdk.CountedJobOptions,
+    sdk.CountedUsageEvent,
     ai.RefusalProblem,
     ai.MiddlewareOptions,
     ai.ModelUsage,

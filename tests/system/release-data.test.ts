@@ -64,6 +64,7 @@ const EXPECTED: Readonly<Record<string, { limitUnits: number; bareClicks: null[]
     "8d27c030": { limitUnits: 100_000, bareClicks: [null], hasBackupMarker: true },
     "598e9478": { limitUnits: 100_000, bareClicks: [null], hasBackupMarker: true },
     "83277f86": { limitUnits: 10_000, bareClicks: [null], hasBackupMarker: true },
+    "45faa5c5": { limitUnits: 10_000, bareClicks: [null], hasBackupMarker: true },
   };
 const SOURCES = ["backup", "data directory"];
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);

@@ -1,11 +1,11 @@
-"""Tests the wheel of 0.10.0 in its own process, because it has the same module name as the current SDK."""
+"""Tests the wheel of 0.11.0 in its own process, because it has the same module name as the current SDK."""
 
 import subprocess
 import sys
 
 from support import LIMIT, ROOT, SDK, TIMEOUT_S
 
-WHEEL = ROOT / "tests/release/83277f86-sdk.whl"
+WHEEL = ROOT / "tests/release/45faa5c5-sdk.whl"
 
 BACKEND = f"""
 import asyncio, os, sys
