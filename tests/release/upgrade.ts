@@ -6,6 +6,7 @@ import { readCatalogue } from "../../lib/emulators/kinde/catalogue.ts";
 import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
 import { addMonths } from "../../lib/emulators/stripe/periods.ts";
 import { systemHost } from "../../lib/local-convex/host.ts";
+import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
 import { thisRelease } from "../../scripts/stack/release.ts";
 import { openProduct } from "../helpers/product.ts";
 import { STRIPE_ENV } from "../helpers/stripe.ts";
@@ -73,12 +74,14 @@ export async function upgrade(commit: string, afterMs = 0) {
     return new Response();
   };
   const dataFile = join(folder, "data/convex.sqlite");
+  const serverSecret = readFileSync(join(folder, "data/server-secret"), "utf8").trim();
   const product = await openProduct({
     dataFile,
     startMs,
     release: thisRelease(),
     env: {
       ...STRIPE_ENV,
+      ...(recorded.sessions && { HOLDFAST_OPERATOR_JWKS: operatorJwks(serverSecret) }),
       ...(kinde && { ...EMULATOR_ENV, KINDE_ISSUER_URL: kinde.url, HOLDFAST_CURRENCY: "USD" }),
       ...(stripe.subscriptions.length > 0 && { HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_release" }),
     },
@@ -88,5 +91,5 @@ export async function upgrade(commit: string, afterMs = 0) {
   const statement = (accountId: string, cycle: string) =>
     product.operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);
   const as = (customer: string) => product.client(product.secret, customer);
-  return { ...product, folder, recorded, stripe, kinde, webhooks, statement, as };
+  return { ...product, folder, recorded, serverSecret, stripe, kinde, webhooks, statement, as };
 }
