@@ -4,6 +4,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
 import { expect, onTestFinished, vi } from "vitest";
+import { PROBLEM } from "../../lib/server/api/openapi-problems.ts";
 import { PROBLEM_SCHEMAS, problemSchemaName } from "../../lib/server/api/problem-schemas.ts";
 import { handleApi, routes } from "../../lib/server/api/router.ts";
 import { startServer } from "../../lib/local-convex/server.ts";
@@ -20,6 +21,8 @@ import { localBackend, type LocalBackendOptions, START_MS } from "./local-backen
 import { initializedTemplate } from "./templates.ts";
 
 export const PRODUCT_OPERATOR_KEY = `hf_op_${"o".repeat(43)}`;
+
+const SHARED_PROBLEM_FIELDS = Object.keys(PROBLEM.properties);
 
 interface ProductOptions extends Partial<LocalBackendOptions> {
   /** The service key that is stored in `template`, if an earlier product created the template. */
@@ -93,7 +96,8 @@ export async function openProduct(
           : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
       // Parsing drops the fields that the schema lacks.
       const documented = must(schema, `${line} has no schema for ${response.status}`).parse(json);
-      const extra = extraFields(json, documented);
+      const shared = response.status < 300 ? [] : SHARED_PROBLEM_FIELDS;
+      const extra = extraFields(json, documented).filter((path) => !shared.includes(path));
       if (extra.length > 0) throw new Error(`${line} returned ${extra.join(", ")}, which OpenAPI lacks`);
       return { ...json, status: response.status };
     };

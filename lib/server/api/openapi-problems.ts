@@ -19,7 +19,7 @@ const FIELD_ERROR = {
   properties: { path: { type: "string" }, message: { type: "string" } },
 };
 
-const PROBLEM = {
+export const PROBLEM = {
   type: "object",
   description: "An error (RFC 9457). Match on `code`. Refusals include their amounts as additional fields.",
   required: ["type", "code", "title", "status", "detail"],
