@@ -114,7 +114,8 @@ export async function reportNow(
   const list = (nowMs: number): Promise<Id<"meters">[]> =>
     ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId });
   const due = await list(Date.now());
-  await reporter.drainList(list, accountId === null ? await withClosingFirst(ctx, due) : due);
+  if (due.length > 0)
+    await reporter.drainList(list, accountId === null ? await withClosingFirst(ctx, due) : due);
   return reporter.result();
 }
 
