@@ -1,4 +1,4 @@
-import { createElement } from "react";
+import { createElement, type ReactElement } from "react";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
 import { Balance } from "../../app/components/billing/balance.tsx";
@@ -26,6 +26,11 @@ const USAGE = {
 const ALL_HELD = { heldUnits: 10_000, freeUnits: 0 };
 const PACK = { units: 500, usedUnits: 0, heldUnits: 500, expiresAtMs: null };
 
+const textOf = (balance: ReactElement) =>
+  renderToStaticMarkup(balance)
+    .replaceAll(/(?:<[^>]*>|\s)+/g, " ")
+    .trim();
+
 // oxfmt-ignore
 test.each<[string, object, number, RegExp]>([
   ["has spent nothing", {}, 0, /^10,000 tokens left 1,000 available now.* 9,000 held/],
@@ -37,5 +42,16 @@ test.each<[string, object, number, RegExp]>([
 ])("the balance beside a running job that %s", (_name, change, usedUnits, text) => {
   const running = [viewJob("job", makeJob({ cycle: cycle.name, usedUnits }))];
   const balance = createElement(Balance, { usage: { ...USAGE, ...change, running }, feature: { name: "Tokens" } });
-  expect(renderToStaticMarkup(balance).replaceAll(/(?:<[^>]*>|\s)+/g, " ").trim()).toMatch(text);
+  expect(textOf(balance)).toMatch(text);
+});
+
+// oxfmt-ignore
+test.each<[string, object, number, RegExp]>([
+  ["is in its grace period", {}, 10_000, /^1,000 tokens left.* Included.* Limit/],
+  ["has lost only its overage", { isBlocked: true }, 1_000, /^1,000 tokens left(?!.* Limit).* Included 1,000 of 1,000 left/],
+  ["has its plan withheld", { isBlocked: true, isPlanWithheld: true }, 0, /^0 tokens left(?!.* (?:Limit|Included))/],
+])("the balance of a debtor that %s shows only what it can use", (_name, overdue, remainingUnits, text) => {
+  const priced = { isPriced: true, included: { units: 1_000, usedUnits: 0 }, heldUnits: 0 };
+  const usage = { ...USAGE, ...priced, remainingUnits, freeUnits: remainingUnits };
+  expect(textOf(createElement(Balance, { usage, overdue, feature: { name: "Tokens" } } as never))).toMatch(text);
 });

@@ -81,7 +81,11 @@ export function Balance(props: {
     usage.caps.some((cap) => cap.by === undefined && unitsLeftOf(cap) === headline.units);
   const endsInRefusal = headline.kind === "left" && headline.units === usage.remainingUnits;
   const isRed = props.isBlocked ?? usage.remainingUnits === 0;
-  const sources = withSpentUnits(sourcesOf(usage, display, props.endsAtMs), spentUnits);
+  const isLimitStopped = overdue?.isPlanWithheld || (overdue?.isBlocked && props.usage.isPriced);
+  const usable = sourcesOf(usage, display, props.endsAtMs).filter(
+    ({ kind }) => kind !== "limit" || !isLimitStopped,
+  );
+  const sources = withSpentUnits(usable, spentUnits);
   const bars = sources.map((source, index) => (
     // oxlint-disable-next-line react/no-array-index-key -- two usage caps can have the same name, and a bar has no state
     <SourceBar key={index} {...{ source, display }} />
