@@ -107,7 +107,7 @@ function Choices({ accountId, cycle, isSubscriber, target }: DialogProps): React
       <div
         role="radiogroup"
         aria-label="Usage to refund"
-        className="flex flex-col gap-1.5 text-sm empty:hidden"
+        className="flex max-h-[30dvh] flex-col gap-1.5 overflow-y-auto text-sm empty:hidden"
       >
         {rows?.map((row) => (
           <label
@@ -150,17 +150,24 @@ function Choices({ accountId, cycle, isSubscriber, target }: DialogProps): React
 
 function ClosedUnits({ row: { closedUnits, feature, rollsOver } }: { row: Refundable }): ReactNode {
   const amount = formatNamedAmount(closedUnits, useFeatureUnit()(feature));
+  // A grant beside units that roll over would return them twice.
+  if (rollsOver)
+    return (
+      <Notice isAnnounced tone="warn" title={`The customer may not get all ${amount} back`}>
+        They return to a closed cycle, and roll over only up to the plan's maximum. Grant any that are missing
+        from the balance afterwards.
+      </Notice>
+    );
   return (
     <Notice
       isAnnounced
       tone="warn"
-      title={`The customer ${rollsOver ? "may not" : "does not"} get ${amount} back`}
+      title={`The customer does not get ${amount} back`}
       next={
         <CheckboxField name="grantsClosedUnits" label={`Grant ${amount}, prepaid and without an expiry`} />
       }
     >
       Included usage returns to its own cycle, which has closed.
-      {rollsOver && " Only what rolls over can still be used."}
     </Notice>
   );
 }
