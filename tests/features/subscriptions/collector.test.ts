@@ -69,7 +69,7 @@ test("the API and the screen list the paid plans that Stripe does not invoice, u
   expect(ids(await list({ only }))).toEqual(["elm", "cedar", "birch"]);
   expect(ids(await list({ only, plan: "pro", text: "Bi" }))).toEqual(["birch"]);
   expect(ids(await list({ only, plan: "free" }))).toEqual([]);
-  expect(await service(`GET /customers?only=${only}&query=b`)).toMatchObject({ status: 400 });
+  expect(ids(await service(`GET /customers?only=${only}&query=b`))).toEqual(["birch"]);
 
   const link = { ...keys, externalId: "birch", plan: "pro", seats: 1, successUrl };
   const url = await backend.action<string>("dashboard/customer:createCheckoutLink", link);

@@ -12,34 +12,29 @@ import { customerSchema } from "./customer-routes.ts";
 
 const EXPORT_PAGE = 500;
 
-const listQuery = pageQuery
-  .extend({
-    query: z
-      .string()
-      .max(256)
-      .optional()
-      .describe(
-        "Lists customers whose name, email or external id starts with this text, ignoring case. A whole Stripe id finds its customer",
-      ),
-    only: z
-      .enum(CUSTOMER_FILTERS)
-      .optional()
-      .describe(
-        "trial and canceled match the stage, and canceled includes a scheduled end. overdue includes stopped. blocked: stopped, paused, at_limit or over_limit. running_out: near_limit or near_included. near: near_limit. no_subscription lists the customers on a paid plan whose collector is the seller. uninvoiced leaves out those with isContract, and is empty unless you sell a plan through Stripe",
-      ),
-    plan: z.string().min(1).max(256).optional().describe("Lists the customers of the plan with this key"),
-    version: z.coerce
-      .number()
-      .int()
-      .min(1)
-      .optional()
-      .describe("Lists the subscribers that have this version of plan"),
-    format: z.enum(["json", "csv"]).optional().describe("Defaults to JSON"),
-  })
-  .refine(({ query, only }) => query === undefined || only === undefined, {
-    path: ["only"],
-    message: "Send query or only, not both",
-  });
+const listQuery = pageQuery.extend({
+  query: z
+    .string()
+    .max(256)
+    .optional()
+    .describe(
+      "Lists customers whose name, email or external id starts with this text, ignoring case. A whole Stripe id finds its customer",
+    ),
+  only: z
+    .enum(CUSTOMER_FILTERS)
+    .optional()
+    .describe(
+      "trial and canceled match the stage, and canceled includes a scheduled end. overdue includes stopped. blocked: stopped, paused, at_limit or over_limit. running_out: near_limit or near_included. near: near_limit. no_subscription lists the customers on a paid plan whose collector is the seller. uninvoiced leaves out those with isContract, and is empty unless you sell a plan through Stripe",
+    ),
+  plan: z.string().min(1).max(256).optional().describe("Lists the customers of the plan with this key"),
+  version: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .optional()
+    .describe("Lists the subscribers that have this version of plan"),
+  format: z.enum(["json", "csv"]).optional().describe("Defaults to JSON"),
+});
 
 const listedCustomer = customerSchema.extend({
   status: z
