@@ -28,7 +28,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "8d27c030", version: "0.8.0" },
   { commit: "598e9478", version: "0.9.0" },
   { commit: "83277f86", version: "0.10.0" },
-  { commit: "45faa5c5" },
+  { commit: "45faa5c5", version: "0.11.0" },
 ];
 
 /** Lists of names, which are separated by spaces. */
