@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { docsSections, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
+import { docsSections, movedHeadingsOf, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
 import { searchDocs } from "../../app/(site)/docs/search/search-docs.ts";
 import { METER_STATUS_LABELS, VERDICT_TEXTS } from "../../app/ops/reconciliation/labels.ts";
@@ -30,6 +30,17 @@ test("relative links in the guides lead to existing files and headings", () => {
       !existsSync(path) || (anchor !== undefined && pages.get(path)?.includes(`id="${anchor}"`) === false),
   );
   expect(broken).toEqual([]);
+});
+
+test("each moved heading is gone from its page, and leads to one that exists", () => {
+  const addresses = readGuides().flatMap((guide) =>
+    ["", ...splitAtHeadings(guide).map(({ id }) => `#${id}`)].map((anchor) => `/docs/${guide.name}${anchor}`),
+  );
+  const moves = readGuides().flatMap((guide) =>
+    Array.from(movedHeadingsOf(guide), ([anchor, target]) => [`/docs/${guide.name}${anchor}`, target]),
+  );
+  expect(moves).toHaveLength(readFileSync("docs/redirects.txt", "utf8").trim().split("\n").length);
+  expect(moves.filter(([from, to]) => addresses.includes(from!) || !addresses.includes(to!))).toEqual([]);
 });
 
 test("every guide is in a section", () => {
@@ -86,14 +97,21 @@ test("an image is loaded from the site's public folder", () => {
 });
 
 test.each([
-  ["free trial", "/docs/subscriptions#offer-a-free-trial"],
+  ["free trial", "/docs/trials#offer-a-free-trial"],
   ["cancel subscription", "/docs/subscriptions#cancel-a-subscription"],
-  ["coupon", "/docs/stripe#collect-tax-and-accept-coupons"],
+  ["coupon", "/docs/stripe#give-a-discount-with-a-coupon"],
   ["annual billing", "/docs/subscriptions#sell-a-yearly-plan"],
   ["test mode", "/docs/stripe#try-test-mode-on-a-laptop"],
   ["email", "/docs/stripe#email-customers"],
   ["refund pack", "/docs/support#refund-a-pack"],
-  ["what happens when a payment fails", "/docs/subscriptions#handle-a-failed-payment"],
+  ["what happens when a payment fails", "/docs/failed-payments#handle-failed-payments"],
+  ["why is my customer blocked", "/docs/support#find-out-why-a-customer-is-blocked"],
+  ["undo a block", "/docs/support#block-a-customer-or-undo-a-block"],
+  ["how do I add another operator", "/docs/dashboard#add-another-operator"],
+  ["how do I upgrade Holdfast", "/docs/upgrade#upgrade-holdfast"],
+  ["MRR", "/docs/revenue#see-revenue-and-mrr"],
+  ["churn", "/docs/revenue#see-who-has-churned"],
+  ["queue", "/docs/queues#run-jobs-from-a-queue"],
   ["repair failed", "/docs/reconciliation#resolve-a-problem"],
 ])("a seller's search for %j finds its task among the first two results", (query, href) => {
   expect(searchDocs(query).slice(0, 2)).toContainEqual(expect.objectContaining({ href }));

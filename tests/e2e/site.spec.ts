@@ -91,7 +91,15 @@ test("a guide lists its headings, and shows its picture", async ({ page, stack }
   await expect(page.locator(":target")).toHaveText("Read the amounts");
 });
 
-test("an unknown guide is a 404", async ({ page, stack }) => {
+test("an old link leads to the heading's new page, and an unknown guide is a 404", async ({
+  page,
+  stack,
+}) => {
+  await page.goto(`${stack.siteUrl}/docs/price-lists#tiers-and-packages`);
+  await expect(page).toHaveURL(`${stack.siteUrl}/docs/billing-rules#tiers-and-packages`);
+  expect(await (await page.request.get(`${stack.siteUrl}/docs/plans-as-code.md`)).text()).toMatch(
+    /^# Set your/,
+  );
   expect((await page.request.get(`${stack.siteUrl}/docs/missing`)).status()).toBe(404);
 });
 

@@ -33,7 +33,7 @@ test(
   "the guide's file is pushed, and the dry run of its edit prints what the guide shows",
   { tags: ["slow"], timeout: 60_000 },
   async () => {
-    const guide = readFileSync(join(ROOT, "docs/plans-as-code.md"), "utf8");
+    const guide = readFileSync(join(ROOT, "docs/pricing.md"), "utf8");
     const block = (language: string) => guide.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
     // The folder has no package.json, so Node loads the pricing file as CommonJS.
     const pushed = await push(write("pricing.ts", block("ts")));

@@ -10,44 +10,18 @@ export interface Guide {
 
 /** The guides of each section, in reading order. */
 const SECTIONS = {
-  Start: ["demo", "walkthrough", "quickstart", "concepts", "first-invoice"],
-  Meter: [
-    "links",
-    "agents",
-    "usage-and-customers",
-    "gateway",
-    "model-costs",
-    "sdk",
-    "python",
-    "queues",
-    "convex-app",
-    "testing-your-app",
-  ],
-  Price: ["price-lists", "change-your-prices", "pricing", "entitlements", "plans-as-code"],
-  Sell: [
-    "stripe",
-    "subscriptions",
-    "hosted-page",
-    "credits",
-    "seats",
-    "auto-top-up",
-    "support",
-    "for-your-customers",
-  ],
-  Bill: [
-    "statements",
-    "invoices",
-    "reconciliation",
-    "stripe-meters",
-    "kinde",
-    "reminders",
-    "webhooks",
-    "migrating",
-  ],
-  Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
-  Reference: ["billing-rules", "stripe-reference", "configuration", "api", "errors", "benchmarks"],
+  Start: "demo quickstart first-invoice concepts",
+  Meter: "usage-and-customers queues agents gateway model-costs sdk python convex-app testing-your-app",
+  Price: "pricing change-your-prices credits seats entitlements",
+  Sell: "stripe subscriptions trials hosted-page auto-top-up migrating",
+  "Run your business": "dashboard revenue support failed-payments statements invoices webhooks",
+  Operate: "deployment upgrade convex operations reconciliation backups archive",
+  "Kinde and short links":
+    "walkthrough kinde kinde-app links reminders for-your-customers kinde-reference links-reference",
+  Reference: `billing-rules jobs-reference model-reference stripe-reference stripe-meters operations-reference
+    security configuration api errors benchmarks`,
 };
-const ORDER = Object.values(SECTIONS).flat();
+const ORDER = Object.values(SECTIONS).join(" ").split(/\s+/);
 const REFERENCES = [
   { name: "api", title: "API reference" },
   { name: "errors", title: "Errors" },
@@ -84,9 +58,17 @@ export function docsSections(): DocsSection[] {
   return Object.entries(SECTIONS).map(([section, names]) => ({
     name: section,
     pages: names
+      .split(/\s+/)
       .flatMap((name) => all.filter((page) => page.name === name))
       .map(({ name, title }) => ({ href: `/docs/${name}`, title })),
   }));
+}
+
+/** Returns where a guide's former headings are now, by anchor. Each line of the file has an old and a new address. */
+export function movedHeadingsOf({ name }: Guide): Map<string, string> {
+  const lines = readFileSync(join(process.cwd(), "docs", "redirects.txt"), "utf8");
+  const moves = lines.matchAll(/^(\S+)(#\S+) (\S+)/gm).filter(([, page]) => page === name);
+  return new Map(moves.map(([, , anchor, target]) => [anchor!, `/docs/${target}`]));
 }
 
 export interface GuidePart {

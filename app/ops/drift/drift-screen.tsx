@@ -35,7 +35,7 @@ const OUTCOMES = {
 export function DriftScreen() {
   return (
     <>
-      <ScreenHeader title="Plan drift" docs="webhooks#receive-events-from-kinde">
+      <ScreenHeader title="Plan drift" docs="operations#replay-a-billing-event">
         Detects and repairs plan changes that webhooks missed.
       </ScreenHeader>
       <Summary />

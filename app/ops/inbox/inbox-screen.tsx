@@ -81,7 +81,7 @@ export function InboxScreen() {
   });
   return (
     <>
-      <ScreenHeader title="Inbox" docs="webhooks#receive-events-from-kinde">
+      <ScreenHeader title="Inbox" docs="operations#replay-a-billing-event">
         Billing events from Kinde and Stripe, applied once and kept for 90 days.
       </ScreenHeader>
       <Panel

@@ -55,7 +55,7 @@ export function OperatorKeysScreen(): ReactNode {
 
   return (
     <>
-      <ScreenHeader title="Operator keys" docs="operations#give-each-operator-a-key">
+      <ScreenHeader title="Operator keys" docs="dashboard#add-another-operator">
         Give each person and tool its own key. The audit log names the key behind every change.
       </ScreenHeader>
       <Panel

@@ -32,7 +32,7 @@ export function RevenuePanels({ totals }: { totals: Totals }): ReactNode {
         id="revenue"
         title="Revenue"
         about="In current billing cycles, without taxes."
-        docs="dashboard#revenue"
+        docs="revenue#see-revenue-and-mrr"
       >
         <dl className={LIST}>
           <Row name="Fees" amounts={fees} />

@@ -45,7 +45,7 @@ export function CheckoutPanel(): ReactNode {
       id="checkout"
       title="Stripe Checkout"
       about="These apply to every new Checkout, from the API or the hosted page."
-      docs="stripe#collect-tax-and-accept-coupons"
+      docs="stripe#collect-vat-or-sales-tax"
     >
       {stored === undefined ? (
         <Loading what="the options" rows={4} />

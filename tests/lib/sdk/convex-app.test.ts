@@ -34,12 +34,13 @@ const signIn = reference<"action">("holdfast:signIn");
 
 /**
  * Returns the guide's code blocks, keyed by the file path in each block's first line. With Kinde, the blocks of its
- * section replace the earlier ones.
+ * guide replace the earlier ones.
  */
 function filesOfGuide(hasKinde: boolean) {
-  const guide = readFileSync(join(import.meta.dirname, "../../../docs/convex-app.md"), "utf8");
   const imports = { ...IMPORTS };
-  const text = hasKinde ? guide : guide.split("## Next.js and Kinde")[0]!;
+  const text = (hasKinde ? ["convex-app", "kinde-app"] : ["convex-app"])
+    .map((name) => readFileSync(join(import.meta.dirname, `../../../docs/${name}.md`), "utf8"))
+    .join("");
   const blocks = [...text.matchAll(/```ts\n\/\/ convex\/(\S+)\.ts\n(.*?)```/gs)];
   const files = [...new Map(blocks.map(([, name, source]) => [name, source]))].map(([name, source]) => {
     const loaded = { exports: {} };
@@ -129,6 +130,10 @@ test("the balance follows work, ignores a slower earlier read, and returns at it
   await client.events.enforce({ key: "earlier", customer: "ann", units: 1300 });
   await ann.action(reference<"action">("holdfast:work"), {});
   await expect.poll(balance).toBe(100);
+  const { job } = await client.jobs.hold({ key: "rest", customer: "ann", units: 100 });
+  const refused = ann.action(reference<"action">("holdfast:work"), {});
+  await expect(refused).rejects.toMatchObject({ data: { code: "held_by_running_jobs" } });
+  await client.jobs.settle(job.id, { customer: "ann", outcome: "cancelled", usedUnits: 0 });
 
   const row = await app.run((ctx) => ctx.db.query("billing").unique());
   const { customer, copy, readAtMs, resetsAtMs } = row!;

@@ -38,7 +38,11 @@ function examplesOf(guide: string) {
   });
 }
 
-const [setup, ...recipes] = examplesOf("pricing");
+const LINK_RECIPES = ["Sell short links", "Stop at 1,000 free clicks"];
+const [setup, ...recipes] = [
+  ...examplesOf("pricing"),
+  ...examplesOf("links").filter(({ title }) => LINK_RECIPES.includes(title!)),
+];
 const functions = `${examplesOf("usage-and-customers")[0]!.script}\n${setup!.script}`;
 
 async function run(script: string) {
