@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { jsonResponse } from "../responses.ts";
-import { pageQuery, units } from "../request-schemas.ts";
+import { pageQuery } from "../request-schemas.ts";
 import { type Route, route } from "../route.ts";
 import { warningSummary } from "../catalog/pricing-schemas.ts";
 
