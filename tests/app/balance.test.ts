@@ -46,12 +46,13 @@ test.each<[string, object, number, RegExp]>([
 });
 
 // oxfmt-ignore
-test.each<[string, object, number, RegExp]>([
-  ["is in its grace period", {}, 10_000, /^1,000 tokens left.* Included.* Limit/],
-  ["has lost only its overage", { isBlocked: true }, 1_000, /^1,000 tokens left(?!.* Limit).* Included 1,000 of 1,000 left/],
-  ["has its plan withheld", { isBlocked: true, isPlanWithheld: true }, 0, /^0 tokens left(?!.* (?:Limit|Included))/],
-])("the balance of a debtor that %s shows only what it can use", (_name, overdue, remainingUnits, text) => {
+test.each<[string, object, number, number, RegExp]>([
+  ["is in its grace period", {}, 10_000, 10_000, /^1,000 tokens left.* Included.* Limit/],
+  ["has lost only its overage", { isBlocked: true }, 10_000, 1_000, /^1,000 tokens left(?!.* Limit).* Included 1,000 of 1,000 left/],
+  ["has a limit below its included units", { isBlocked: true }, 500, 500, /^500 tokens left.* Limit/],
+  ["has its plan withheld", { isBlocked: true, isPlanWithheld: true }, 10_000, 0, /^0 tokens left(?!.* (?:Limit|Included))/],
+])("the balance of a debtor that %s shows only what it can use", (_name, overdue, limitUnits, remainingUnits, text) => {
   const priced = { isPriced: true, included: { units: 1_000, usedUnits: 0 }, heldUnits: 0 };
-  const usage = { ...USAGE, ...priced, remainingUnits, freeUnits: remainingUnits };
+  const usage = { ...USAGE, ...priced, limit: { limitUnits }, remainingUnits, freeUnits: remainingUnits };
   expect(textOf(createElement(Balance, { usage, overdue, feature: { name: "Tokens" } } as never))).toMatch(text);
 });

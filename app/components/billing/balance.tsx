@@ -81,7 +81,8 @@ export function Balance(props: {
     usage.caps.some((cap) => cap.by === undefined && unitsLeftOf(cap) === headline.units);
   const endsInRefusal = headline.kind === "left" && headline.units === usage.remainingUnits;
   const isRed = props.isBlocked ?? usage.remainingUnits === 0;
-  const isLimitStopped = overdue?.isPlanWithheld || (overdue?.isBlocked && props.usage.isPriced);
+  const sellsOverage = props.usage.isPriced && (usage.limit?.limitUnits ?? 0) > (usage.included?.units ?? 0);
+  const isLimitStopped = overdue?.isPlanWithheld || (overdue?.isBlocked && sellsOverage);
   const usable = sourcesOf(usage, display, props.endsAtMs).filter(
     ({ kind }) => kind !== "limit" || !isLimitStopped,
   );
