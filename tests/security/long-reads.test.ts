@@ -14,7 +14,7 @@ import type { Fields } from "../release/upgrade.ts";
 import { listFunctions } from "./function-list.ts";
 import { openSession } from "../helpers/signed-in.ts";
 
-/** The most documents that a write or a cheap read may read. docs/security.md states it. */
+/** The most documents that a write or a cheap read may read. lib/server/README.md states it. */
 const FREE_DOCUMENTS_MAX = 500;
 /** The GET routes that docs/security.md lists as cheap. */
 const CHEAP_ROUTES = [

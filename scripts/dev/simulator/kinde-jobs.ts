@@ -5,7 +5,7 @@ import type { JobRow } from "./gate-rows.ts";
 import type { DatabaseMirror, Row } from "./mirror.ts";
 
 /**
- * Returns the units of a Kinde customer's job that count as included, by "Plan changes" in docs/kinde.md. `running` is
+ * Returns the units of a Kinde customer's job that count as included, by docs/kinde-reference.md. `running` is
  * the job before it `ended`.
  */
 export function keptFreeUnitsOf(mirror: DatabaseMirror, running: JobRow, ended: JobRow): number {
