@@ -87,7 +87,8 @@ describe("child processes", () => {
     const children = new ChildProcesses(process.cwd());
     const exit = children.start({
       name: "a",
-      args: program("a", `process.on("SIGTERM", () => {}); ${FOREVER}`),
+      // The handler must be in place before the program says that it has started.
+      args: ["-e", `process.on("SIGTERM", () => {}); ${program("a", FOREVER)[1]}`],
     });
     await started("a");
     await children.stopAll();
