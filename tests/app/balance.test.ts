@@ -50,7 +50,7 @@ test.each<[string, object, number, number, RegExp]>([
   ["is in its grace period", {}, 10_000, 10_000, /^1,000 tokens left.* Included.* Limit/],
   ["has lost only its overage", { isBlocked: true }, 10_000, 1_000, /^1,000 tokens left(?!.* Limit).* Included 1,000 of 1,000 left/],
   ["has a limit below its included units", { isBlocked: true }, 500, 500, /^500 tokens left.* Limit/],
-  ["has its plan withheld", { isBlocked: true, isPlanWithheld: true }, 10_000, 0, /^0 tokens left(?!.* (?:Limit|Included))/],
+  ["has its plan withheld", { isBlocked: true, isPlanWithheld: true }, 10_000, 0, /^0 tokens left(?!.* (?:Limit|Included)).* Period ends/],
 ])("the balance of a debtor that %s shows only what it can use", (_name, overdue, limitUnits, remainingUnits, text) => {
   const priced = { isPriced: true, included: { units: 1_000, usedUnits: 0 }, heldUnits: 0 };
   const usage = { ...USAGE, ...priced, limit: { limitUnits }, remainingUnits, freeUnits: remainingUnits };

@@ -185,7 +185,8 @@ function factsOf(
   if (remainingUnits === null && limit?.limitUnits !== null)
     facts.push(limit === null ? "Limit not known" : "The limit may be outdated");
   if (limit?.limitUnits === null && kind === "used") facts.push("No limit");
-  if (kind === "used" && !sources.some((bar) => bar.kind === "included" || bar.kind === "limit"))
+  const hasPeriod = kind === "used" || Boolean(limit?.limitUnits);
+  if (hasPeriod && !sources.some((bar) => bar.kind === "included" || bar.kind === "limit"))
     facts.push(`Period ends ${formatInstant(cycle.endMs)}`);
   if (isPlain) return facts;
   return [
