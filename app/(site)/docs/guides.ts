@@ -10,18 +10,55 @@ export interface Guide {
 
 /** The guides of each section, in reading order. */
 const SECTIONS = {
-  Start: "demo quickstart first-invoice concepts",
-  Meter: "usage-and-customers queues agents gateway model-costs sdk python convex-app testing-your-app",
-  Price: "pricing change-your-prices credits seats entitlements",
-  Sell: "stripe subscriptions trials hosted-page auto-top-up migrating",
-  "Run your business": "dashboard revenue support failed-payments statements invoices webhooks",
-  Operate: "deployment upgrade convex operations reconciliation backups archive",
-  "Kinde and short links":
-    "walkthrough kinde kinde-app links reminders for-your-customers kinde-reference links-reference",
-  Reference: `billing-rules jobs-reference model-reference stripe-reference stripe-meters operations-reference
-    security configuration api errors benchmarks`,
+  Start: ["demo", "quickstart", "first-invoice", "concepts"],
+  Meter: [
+    "usage-and-customers",
+    "queues",
+    "agents",
+    "gateway",
+    "model-costs",
+    "sdk",
+    "python",
+    "convex-app",
+    "testing-your-app",
+  ],
+  Price: ["pricing", "change-your-prices", "credits", "seats", "entitlements"],
+  Sell: ["stripe", "subscriptions", "trials", "hosted-page", "auto-top-up", "migrating"],
+  "Run your business": [
+    "dashboard",
+    "revenue",
+    "support",
+    "failed-payments",
+    "statements",
+    "invoices",
+    "webhooks",
+  ],
+  Operate: ["deployment", "upgrade", "convex", "operations", "reconciliation", "backups", "archive"],
+  "Kinde and short links": [
+    "walkthrough",
+    "kinde",
+    "kinde-app",
+    "links",
+    "reminders",
+    "for-your-customers",
+    "kinde-reference",
+    "links-reference",
+  ],
+  Reference: [
+    "billing-rules",
+    "jobs-reference",
+    "model-reference",
+    "stripe-reference",
+    "stripe-meters",
+    "operations-reference",
+    "security",
+    "configuration",
+    "api",
+    "errors",
+    "benchmarks",
+  ],
 };
-const ORDER = Object.values(SECTIONS).join(" ").split(/\s+/);
+const ORDER = Object.values(SECTIONS).flat();
 const REFERENCES = [
   { name: "api", title: "API reference" },
   { name: "errors", title: "Errors" },
@@ -58,7 +95,6 @@ export function docsSections(): DocsSection[] {
   return Object.entries(SECTIONS).map(([section, names]) => ({
     name: section,
     pages: names
-      .split(/\s+/)
       .flatMap((name) => all.filter((page) => page.name === name))
       .map(({ name, title }) => ({ href: `/docs/${name}`, title })),
   }));
