@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { docsSections, movedHeadingsOf, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
+import { docsSections, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
 import { searchDocs } from "../../app/(site)/docs/search/search-docs.ts";
 import { METER_STATUS_LABELS, VERDICT_TEXTS } from "../../app/ops/reconciliation/labels.ts";
@@ -11,7 +11,10 @@ const rendered = new Map<string, string>();
 
 function html(source: string): string {
   if (!rendered.has(source))
-    rendered.set(source, renderToStaticMarkup(renderGuide({ name: "", title: "", source })));
+    rendered.set(
+      source,
+      renderToStaticMarkup(renderGuide({ name: "", title: "", source, movedHeadings: new Map() })),
+    );
   return rendered.get(source)!;
 }
 
@@ -37,7 +40,7 @@ test("each moved heading is gone from its page, and leads to one that exists", (
     ["", ...splitAtHeadings(guide).map(({ id }) => `#${id}`)].map((anchor) => `/docs/${guide.name}${anchor}`),
   );
   const moves = readGuides().flatMap((guide) =>
-    Array.from(movedHeadingsOf(guide), ([anchor, target]) => [`/docs/${guide.name}${anchor}`, target]),
+    Array.from(guide.movedHeadings, ([anchor, target]) => [`/docs/${guide.name}${anchor}`, target]),
   );
   expect(moves).toHaveLength(readFileSync("docs/redirects.txt", "utf8").trim().split("\n").length);
   expect(moves.filter(([from, to]) => addresses.includes(from!) || !addresses.includes(to!))).toEqual([]);

@@ -6,6 +6,8 @@ export interface Guide {
   readonly name: string;
   readonly title: string;
   readonly source: string;
+  /** The present address of each former heading, by its anchor. */
+  readonly movedHeadings: ReadonlyMap<string, string>;
 }
 
 /** The guides of each section, in reading order. */
@@ -78,12 +80,18 @@ let cached: readonly Guide[] | undefined;
 /** Reads the guides from docs/, relative to the package root in which the server runs. Production reads them only once. */
 export function readGuides(): readonly Guide[] {
   if (cached !== undefined && process.env.NODE_ENV === "production") return cached;
+  // Each line has an old and a new address.
+  const redirects = readFileSync(join(process.cwd(), "docs", "redirects.txt"), "utf8");
+  const moves = Map.groupBy(redirects.matchAll(/^(\S+)(#\S+) (\S+)/gm), ([, page]) => page);
   cached = readdirSync(join(process.cwd(), "docs"))
     .filter((file) => file.endsWith(".md"))
     .map((file) => {
       const name = file.slice(0, -".md".length);
       const source = readFileSync(join(process.cwd(), "docs", `${name}.md`), "utf8");
-      return { name, title: /^# (.+)/m.exec(source)?.[1] ?? name, source };
+      const movedHeadings = new Map(
+        moves.get(name)?.map(([, , anchor, target]) => [anchor!, `/docs/${target}`]),
+      );
+      return { name, title: /^# (.+)/m.exec(source)?.[1] ?? name, source, movedHeadings };
     })
     .toSorted((a, b) => rank(a) - rank(b));
   return cached;
@@ -98,13 +106,6 @@ export function docsSections(): DocsSection[] {
       .flatMap((name) => all.filter((page) => page.name === name))
       .map(({ name, title }) => ({ href: `/docs/${name}`, title })),
   }));
-}
-
-/** Returns where a guide's former headings are now, by anchor. Each line of the file has an old and a new address. */
-export function movedHeadingsOf({ name }: Guide): Map<string, string> {
-  const lines = readFileSync(join(process.cwd(), "docs", "redirects.txt"), "utf8");
-  const moves = lines.matchAll(/^(\S+)(#\S+) (\S+)/gm).filter(([, page]) => page === name);
-  return new Map(moves.map(([, , anchor, target]) => [anchor!, `/docs/${target}`]));
 }
 
 export interface GuidePart {

@@ -2,7 +2,7 @@ import type { Metadata } from "next";
 import { notFound } from "next/navigation";
 import type { ReactElement } from "react";
 import { Toasts } from "../../../components/ui/toast.tsx";
-import { type Guide, movedHeadingsOf, readGuides } from "../guides.ts";
+import { type Guide, readGuides } from "../guides.ts";
 import { renderGuide } from "../markdown.tsx";
 import { MovedHeading } from "./moved-heading.tsx";
 import { PageHeadings } from "./page-headings.tsx";
@@ -24,7 +24,7 @@ export default async function GuidePage(props: Props): Promise<ReactElement> {
   const guide = await requireGuide(props);
   return (
     <Toasts>
-      <MovedHeading targets={movedHeadingsOf(guide)} />
+      <MovedHeading targets={guide.movedHeadings} />
       <div className="grid grid-cols-1 gap-x-10 gap-y-6 xl:grid-cols-[minmax(0,1fr)_12rem]">
         <PageHeadings guide={guide} />
         <article className="guide">{renderGuide(guide)}</article>
