@@ -23,7 +23,7 @@ export const SANDBOX_PERMISSIONS = [
   "test clocks",
 ] as const;
 
-export const PERMISSIONS_TEXT = `A restricted key needs write access to ${new Intl.ListFormat("en-GB").format(SANDBOX_PERMISSIONS)}, and read access to payments.`;
+export const PERMISSIONS_TEXT = `For this check, a restricted key needs write access to ${new Intl.ListFormat("en-GB").format(SANDBOX_PERMISSIONS)}, and read access to payments.`;
 
 /** The waits add up to two minutes, which outlasts Stripe's limits per second and per minute. */
 const ATTEMPTS_MAX = 9;
