@@ -196,10 +196,11 @@ test.each(
       .toMatchObject(pending.map(({ id, body }) => ({ body, headers: { "webhook-id": id } })));
     for (const { secret } of pending)
       expect(receiver.events(secret)).toMatchObject([{ data: { threshold: 80, usedUnits: 210 } }]);
-    // The cached limit has expired, so this admission reads the plan from the emulator's stored state.
-    expect(await call("/jobs", apiKey, { key: "new", units: 1 })).toMatchObject({
-      job: { status: "running" },
-    });
+    // The cached limit has expired, so this admission reads the plan from the emulator's stored state. If that
+    // read takes more than 1.5 seconds, the admission is refused with `limit_unknown`, and a client repeats it.
+    await expect
+      .poll(() => call("/jobs", apiKey, { key: "new", units: 1 }))
+      .toMatchObject({ job: { status: "running" } });
     expect(await call("/usage")).toMatchObject({
       limit: { limitUnits, readAtMs: stoppedAtMs + 30 * MINUTE_MS },
     });
