@@ -3,7 +3,7 @@ import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test, vi } from "vitest";
 import { RefundDialog } from "../../app/ops/accounts/[accountId]/refund.tsx";
 
-const useQuery = vi.hoisted(() => vi.fn());
+const useQuery = vi.hoisted(() => vi.fn<() => object[]>());
 vi.mock("convex/react", () => ({ useConvex: () => {}, useMutation: () => {}, useQuery }));
 vi.mock("../../app/components/billing/use-features.ts", () => ({
   useFeatureUnit: () => String,
